@@ -11179,18 +11179,19 @@ func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
 
 // RouteStatus is a route of a service, or a host name whose requests are redirected to it.
 type RouteStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Service       string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`   // id
-	Redirect      string                 `protobuf:"bytes,4,opt,name=redirect,proto3" json:"redirect,omitempty"` // host name to which requests are redirected; empty: the service gets them
-	Spec          *RouteSpec             `protobuf:"bytes,5,opt,name=spec,proto3" json:"spec,omitempty"`
-	Certificate   *CertificateStatus     `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`           // unset: the route has none, or its own from secrets
-	Problem       string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`                   // which of its ports nodes can't listen on
-	Maintenance   *Maintenance           `protobuf:"bytes,8,opt,name=maintenance,proto3" json:"maintenance,omitempty"`           // unset: off
-	HandOver      string                 `protobuf:"bytes,9,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"` // if another stack has a route for the same requests: which one serves them, and why
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Host           string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Path           string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Service        string                 `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`   // id
+	Redirect       string                 `protobuf:"bytes,4,opt,name=redirect,proto3" json:"redirect,omitempty"` // host name to which requests are redirected; empty: the service gets them
+	Spec           *RouteSpec             `protobuf:"bytes,5,opt,name=spec,proto3" json:"spec,omitempty"`
+	Certificate    *CertificateStatus     `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`                              // unset: the route has none, or its own from secrets
+	Problem        string                 `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`                                      // which of its ports nodes can't listen on
+	Maintenance    *Maintenance           `protobuf:"bytes,8,opt,name=maintenance,proto3" json:"maintenance,omitempty"`                              // unset: off
+	HandOver       string                 `protobuf:"bytes,9,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`                    // if another stack has a route for the same requests: which one serves them, and why
+	OwnCertificate *OwnCertificateStatus  `protobuf:"bytes,10,opt,name=own_certificate,json=ownCertificate,proto3" json:"own_certificate,omitempty"` // unset: the route has none from secrets
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RouteStatus) Reset() {
@@ -11286,6 +11287,127 @@ func (x *RouteStatus) GetHandOver() string {
 	return ""
 }
 
+func (x *RouteStatus) GetOwnCertificate() *OwnCertificateStatus {
+	if x != nil {
+		return x.OwnCertificate
+	}
+	return nil
+}
+
+// OwnCertificateStatus describes the certificate that a route has in secrets, for one of its host names.
+type OwnCertificateStatus struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	ExpiresAt     *timestamppb.Timestamp   `protobuf:"bytes,1,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // of the one in use; unset: there is none
+	Problems      []*OwnCertificateProblem `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnCertificateStatus) Reset() {
+	*x = OwnCertificateStatus{}
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnCertificateStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnCertificateStatus) ProtoMessage() {}
+
+func (x *OwnCertificateStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnCertificateStatus.ProtoReflect.Descriptor instead.
+func (*OwnCertificateStatus) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+}
+
+func (x *OwnCertificateStatus) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *OwnCertificateStatus) GetProblems() []*OwnCertificateProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+// OwnCertificateProblem is what is wrong with a certificate from secrets.
+type OwnCertificateProblem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // unusable | other_names | premature | expiring | expired
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	Advice        string                 `protobuf:"bytes,3,opt,name=advice,proto3" json:"advice,omitempty"` // with its commands in backticks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnCertificateProblem) Reset() {
+	*x = OwnCertificateProblem{}
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnCertificateProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnCertificateProblem) ProtoMessage() {}
+
+func (x *OwnCertificateProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnCertificateProblem.ProtoReflect.Descriptor instead.
+func (*OwnCertificateProblem) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+}
+
+func (x *OwnCertificateProblem) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *OwnCertificateProblem) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *OwnCertificateProblem) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
 type CertificateStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                          // valid | pending | failing
@@ -11303,7 +11425,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11315,7 +11437,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11328,7 +11450,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -11403,7 +11525,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11415,7 +11537,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11428,7 +11550,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -11446,7 +11568,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11458,7 +11580,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11471,7 +11593,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 type RenewRouteRequest struct {
@@ -11483,7 +11605,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11495,7 +11617,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11508,7 +11630,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -11526,7 +11648,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11538,7 +11660,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11551,7 +11673,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 type AuditRequest struct {
@@ -11564,7 +11686,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11576,7 +11698,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11589,7 +11711,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -11615,7 +11737,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11627,7 +11749,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11640,7 +11762,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -11665,7 +11787,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11677,7 +11799,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11690,7 +11812,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -11750,7 +11872,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11762,7 +11884,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11775,7 +11897,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 type ListWebhooksRequest struct {
@@ -11786,7 +11908,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11798,7 +11920,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11811,7 +11933,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 type ListWebhooksResponse struct {
@@ -11823,7 +11945,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11835,7 +11957,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11848,7 +11970,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -11867,7 +11989,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11879,7 +12001,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11892,7 +12014,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -11910,7 +12032,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11922,7 +12044,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11935,7 +12057,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 type TestWebhookRequest struct {
@@ -11947,7 +12069,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11959,7 +12081,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11972,7 +12094,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -11990,7 +12112,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12002,7 +12124,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12015,7 +12137,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 type SetMaintenanceRequest struct {
@@ -12030,7 +12152,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12042,7 +12164,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12055,7 +12177,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -12096,7 +12218,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[183]
+	mi := &file_engine_api_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12108,7 +12230,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[183]
+	mi := &file_engine_api_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12121,7 +12243,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -12146,7 +12268,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[184]
+	mi := &file_engine_api_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12158,7 +12280,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[184]
+	mi := &file_engine_api_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12171,7 +12293,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -12185,7 +12307,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[185]
+	mi := &file_engine_api_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12197,7 +12319,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[185]
+	mi := &file_engine_api_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12210,7 +12332,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{185}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -12250,7 +12372,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[186]
+	mi := &file_engine_api_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12262,7 +12384,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[186]
+	mi := &file_engine_api_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12275,7 +12397,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{186}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -12357,7 +12479,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[187]
+	mi := &file_engine_api_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12369,7 +12491,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[187]
+	mi := &file_engine_api_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12382,7 +12504,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{187}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -12401,7 +12523,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[188]
+	mi := &file_engine_api_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12413,7 +12535,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[188]
+	mi := &file_engine_api_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12426,7 +12548,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{188}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -13350,7 +13472,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x13\n" +
 	"\x11ListRoutesRequest\"B\n" +
 	"\x12ListRoutesResponse\x12,\n" +
-	"\x06routes\x18\x01 \x03(\v2\x14.orch.v1.RouteStatusR\x06routes\"\xc0\x02\n" +
+	"\x06routes\x18\x01 \x03(\v2\x14.orch.v1.RouteStatusR\x06routes\"\x88\x03\n" +
 	"\vRouteStatus\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
@@ -13360,7 +13482,17 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vcertificate\x18\x06 \x01(\v2\x1a.orch.v1.CertificateStatusR\vcertificate\x12\x18\n" +
 	"\aproblem\x18\a \x01(\tR\aproblem\x126\n" +
 	"\vmaintenance\x18\b \x01(\v2\x14.orch.v1.MaintenanceR\vmaintenance\x12\x1b\n" +
-	"\thand_over\x18\t \x01(\tR\bhandOver\"\xe1\x02\n" +
+	"\thand_over\x18\t \x01(\tR\bhandOver\x12F\n" +
+	"\x0fown_certificate\x18\n" +
+	" \x01(\v2\x1d.orch.v1.OwnCertificateStatusR\x0eownCertificate\"\x8d\x01\n" +
+	"\x14OwnCertificateStatus\x129\n" +
+	"\n" +
+	"expires_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12:\n" +
+	"\bproblems\x18\x02 \x03(\v2\x1e.orch.v1.OwnCertificateProblemR\bproblems\"W\n" +
+	"\x15OwnCertificateProblem\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x16\n" +
+	"\x06advice\x18\x03 \x01(\tR\x06advice\"\xe1\x02\n" +
 	"\x11CertificateStatus\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x129\n" +
 	"\n" +
@@ -13651,7 +13783,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                     // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                    // 1: orch.v1.InfoResponse
@@ -13820,594 +13952,599 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*ListRoutesRequest)(nil),               // 164: orch.v1.ListRoutesRequest
 	(*ListRoutesResponse)(nil),              // 165: orch.v1.ListRoutesResponse
 	(*RouteStatus)(nil),                     // 166: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),               // 167: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),               // 168: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),              // 169: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),               // 170: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),              // 171: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                    // 172: orch.v1.AuditRequest
-	(*AuditResponse)(nil),                   // 173: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),               // 174: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),              // 175: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),             // 176: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),            // 177: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),            // 178: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),           // 179: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),              // 180: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),             // 181: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),           // 182: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),          // 183: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),         // 184: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),             // 185: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),         // 186: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),          // 187: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),         // 188: orch.v1.CreateLoginLinkResponse
-	nil,                                     // 189: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                     // 190: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                     // 191: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                     // 192: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                     // 193: orch.v1.ListTasksResponse.MarksEntry
-	nil,                                     // 194: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                     // 195: orch.v1.ListNodesResponse.AdviceEntry
-	nil,                                     // 196: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                     // 197: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                     // 198: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                     // 199: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                     // 200: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                     // 201: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                     // 202: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                     // 203: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                     // 204: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                         // 205: orch.v1.Cluster
-	(*durationpb.Duration)(nil),             // 206: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),           // 207: google.protobuf.Timestamp
-	(*Bundle)(nil),                          // 208: orch.v1.Bundle
-	(*GivenSecret)(nil),                     // 209: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                     // 210: orch.v1.BuiltImages
-	(*Checkout)(nil),                        // 211: orch.v1.Checkout
-	(*Change)(nil),                          // 212: orch.v1.Change
-	(*StackSpec)(nil),                       // 213: orch.v1.StackSpec
-	(*Reach)(nil),                           // 214: orch.v1.Reach
-	(*Source)(nil),                          // 215: orch.v1.Source
-	(*Image)(nil),                           // 216: orch.v1.Image
-	(*Op)(nil),                              // 217: orch.v1.Op
-	(*Volume)(nil),                          // 218: orch.v1.Volume
-	(*HealthVerdict)(nil),                   // 219: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),                   // 220: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                         // 221: orch.v1.Rollout
-	(*PortSpec)(nil),                        // 222: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),                   // 223: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),                  // 224: orch.v1.ServiceProblem
-	(*Advice)(nil),                          // 225: orch.v1.Advice
-	(*AdviceStep)(nil),                      // 226: orch.v1.AdviceStep
-	(*Release)(nil),                         // 227: orch.v1.Release
-	(*Task)(nil),                            // 228: orch.v1.Task
-	(*SidecarStatus)(nil),                   // 229: orch.v1.SidecarStatus
-	(*Node)(nil),                            // 230: orch.v1.Node
-	(*Network)(nil),                         // 231: orch.v1.Network
-	(*Finding)(nil),                         // 232: orch.v1.Finding
-	(*Backup)(nil),                          // 233: orch.v1.Backup
-	(*Replay)(nil),                          // 234: orch.v1.Replay
-	(*VolumeWork)(nil),                      // 235: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 236: orch.v1.BackupWork
-	(*Service)(nil),                         // 237: orch.v1.Service
-	(*Slot)(nil),                            // 238: orch.v1.Slot
-	(*Scale)(nil),                           // 239: orch.v1.Scale
-	(*Load)(nil),                            // 240: orch.v1.Load
-	(*LoadHistory)(nil),                     // 241: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 242: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 243: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 244: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 245: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 246: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 247: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 248: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 249: orch.v1.SecretRotation
-	(*NodeCleanup)(nil),                     // 250: orch.v1.NodeCleanup
-	(*PublicAddress)(nil),                   // 251: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 252: orch.v1.Phrase
-	(*Peer)(nil),                            // 253: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 254: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 255: orch.v1.Allowance
-	(*CiRule)(nil),                          // 256: orch.v1.CiRule
-	(*Operator)(nil),                        // 257: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 258: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 259: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 260: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 261: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 262: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 263: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 264: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 265: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 266: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 267: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 268: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 269: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 270: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 271: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 272: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 273: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 274: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 275: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 276: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 277: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 278: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 279: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 280: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 281: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 282: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 283: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 284: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 285: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 286: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 287: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 288: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 289: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 290: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 291: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 292: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 293: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 294: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 295: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 296: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 297: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 298: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 299: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 300: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 301: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 302: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 303: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 304: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 305: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 306: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 307: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 308: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 309: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 310: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 311: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 312: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 313: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 314: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 315: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 316: orch.v1.Membership
+	(*OwnCertificateStatus)(nil),            // 167: orch.v1.OwnCertificateStatus
+	(*OwnCertificateProblem)(nil),           // 168: orch.v1.OwnCertificateProblem
+	(*CertificateStatus)(nil),               // 169: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),               // 170: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),              // 171: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),               // 172: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),              // 173: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                    // 174: orch.v1.AuditRequest
+	(*AuditResponse)(nil),                   // 175: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),               // 176: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),              // 177: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),             // 178: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),            // 179: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),            // 180: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),           // 181: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),              // 182: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),             // 183: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),           // 184: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),          // 185: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),         // 186: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),             // 187: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),         // 188: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),          // 189: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),         // 190: orch.v1.CreateLoginLinkResponse
+	nil,                                     // 191: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                     // 192: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                     // 193: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                     // 194: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                     // 195: orch.v1.ListTasksResponse.MarksEntry
+	nil,                                     // 196: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                     // 197: orch.v1.ListNodesResponse.AdviceEntry
+	nil,                                     // 198: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                     // 199: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                     // 200: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                     // 201: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                     // 202: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                     // 203: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                     // 204: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                     // 205: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                     // 206: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                         // 207: orch.v1.Cluster
+	(*durationpb.Duration)(nil),             // 208: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 209: google.protobuf.Timestamp
+	(*Bundle)(nil),                          // 210: orch.v1.Bundle
+	(*GivenSecret)(nil),                     // 211: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                     // 212: orch.v1.BuiltImages
+	(*Checkout)(nil),                        // 213: orch.v1.Checkout
+	(*Change)(nil),                          // 214: orch.v1.Change
+	(*StackSpec)(nil),                       // 215: orch.v1.StackSpec
+	(*Reach)(nil),                           // 216: orch.v1.Reach
+	(*Source)(nil),                          // 217: orch.v1.Source
+	(*Image)(nil),                           // 218: orch.v1.Image
+	(*Op)(nil),                              // 219: orch.v1.Op
+	(*Volume)(nil),                          // 220: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 221: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 222: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 223: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 224: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 225: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 226: orch.v1.ServiceProblem
+	(*Advice)(nil),                          // 227: orch.v1.Advice
+	(*AdviceStep)(nil),                      // 228: orch.v1.AdviceStep
+	(*Release)(nil),                         // 229: orch.v1.Release
+	(*Task)(nil),                            // 230: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 231: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 232: orch.v1.Node
+	(*Network)(nil),                         // 233: orch.v1.Network
+	(*Finding)(nil),                         // 234: orch.v1.Finding
+	(*Backup)(nil),                          // 235: orch.v1.Backup
+	(*Replay)(nil),                          // 236: orch.v1.Replay
+	(*VolumeWork)(nil),                      // 237: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 238: orch.v1.BackupWork
+	(*Service)(nil),                         // 239: orch.v1.Service
+	(*Slot)(nil),                            // 240: orch.v1.Slot
+	(*Scale)(nil),                           // 241: orch.v1.Scale
+	(*Load)(nil),                            // 242: orch.v1.Load
+	(*LoadHistory)(nil),                     // 243: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 244: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 245: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 246: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 247: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 248: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 249: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 250: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 251: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 252: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 253: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 254: orch.v1.Phrase
+	(*Peer)(nil),                            // 255: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 256: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 257: orch.v1.Allowance
+	(*CiRule)(nil),                          // 258: orch.v1.CiRule
+	(*Operator)(nil),                        // 259: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 260: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 261: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 262: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 263: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 264: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 265: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 266: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 267: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 268: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 269: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 270: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 271: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 272: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 273: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 274: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 275: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 276: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 277: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 278: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 279: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 280: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 281: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 282: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 283: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 284: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 285: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 286: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 287: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 288: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 289: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 290: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 291: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 292: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 293: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 294: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 295: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 296: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 297: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 298: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 299: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 300: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 301: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 302: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 303: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 304: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 305: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 306: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 307: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 308: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 309: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 310: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 311: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 312: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 313: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 314: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 315: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 316: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 317: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 318: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	205, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	207, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	206, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	206, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	207, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	208, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	209, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	210, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
-	211, // 8: orch.v1.PlanRequest.checkout:type_name -> orch.v1.Checkout
+	208, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	208, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	209, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	210, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	211, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	212, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	213, // 8: orch.v1.PlanRequest.checkout:type_name -> orch.v1.Checkout
 	5,   // 9: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	212, // 10: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	213, // 11: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	214, // 10: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	215, // 11: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 12: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 13: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 14: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 15: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 16: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	214, // 17: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	215, // 18: orch.v1.Plan.source:type_name -> orch.v1.Source
-	215, // 19: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	216, // 17: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	217, // 18: orch.v1.Plan.source:type_name -> orch.v1.Source
+	217, // 19: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 20: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 21: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	216, // 22: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	217, // 23: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	206, // 24: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	208, // 25: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	218, // 22: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	219, // 23: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	208, // 24: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	210, // 25: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 26: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	209, // 27: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	210, // 28: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	215, // 29: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	211, // 30: orch.v1.ApplyRequest.checkout:type_name -> orch.v1.Checkout
-	212, // 31: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	211, // 27: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	212, // 28: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	217, // 29: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	213, // 30: orch.v1.ApplyRequest.checkout:type_name -> orch.v1.Checkout
+	214, // 31: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 32: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 33: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	207, // 34: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	218, // 35: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	215, // 36: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	209, // 34: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	220, // 35: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	217, // 36: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 37: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 38: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	218, // 39: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	207, // 40: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	219, // 41: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	220, // 42: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	221, // 43: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	222, // 44: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	207, // 45: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	207, // 46: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	207, // 47: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	189, // 48: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	223, // 49: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	220, // 39: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	209, // 40: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	221, // 41: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	222, // 42: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	223, // 43: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	224, // 44: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	209, // 45: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	209, // 46: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	209, // 47: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	191, // 48: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	225, // 49: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 50: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	190, // 51: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	192, // 51: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 52: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	224, // 53: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	219, // 54: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	220, // 55: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
-	225, // 56: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
-	207, // 57: orch.v1.ServiceStatus.stopping_until:type_name -> google.protobuf.Timestamp
-	226, // 58: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
+	226, // 53: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	221, // 54: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	222, // 55: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	227, // 56: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
+	209, // 57: orch.v1.ServiceStatus.stopping_until:type_name -> google.protobuf.Timestamp
+	228, // 58: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
 	16,  // 59: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	227, // 60: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	228, // 61: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	191, // 62: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	192, // 63: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	229, // 60: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	230, // 61: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	193, // 62: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	194, // 63: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	26,  // 64: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	193, // 65: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
-	207, // 66: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	207, // 67: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	229, // 68: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	195, // 65: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	209, // 66: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	209, // 67: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	231, // 68: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
 	16,  // 69: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	230, // 70: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	194, // 71: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	195, // 72: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
-	196, // 73: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	197, // 74: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	232, // 70: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	196, // 71: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	197, // 72: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
+	198, // 73: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	199, // 74: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	37,  // 75: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	231, // 76: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	233, // 76: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	38,  // 77: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	38,  // 78: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	232, // 79: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	224, // 80: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	234, // 79: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	226, // 80: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
 	45,  // 81: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	198, // 82: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	218, // 83: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	226, // 84: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
-	225, // 85: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
-	207, // 86: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	218, // 87: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	218, // 88: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	206, // 89: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	200, // 82: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	220, // 83: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	228, // 84: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
+	227, // 85: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
+	209, // 86: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	220, // 87: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	220, // 88: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	208, // 89: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
 	45,  // 90: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	218, // 91: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	207, // 92: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	220, // 91: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	209, // 92: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
 	52,  // 93: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
 	56,  // 94: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
 	55,  // 95: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	233, // 96: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	207, // 97: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	234, // 98: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
-	218, // 99: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	235, // 100: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	236, // 101: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	237, // 102: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	235, // 96: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	209, // 97: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	236, // 98: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	220, // 99: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	237, // 100: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	238, // 101: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	239, // 102: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
 	17,  // 103: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	238, // 104: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	228, // 105: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	221, // 106: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	199, // 107: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	223, // 108: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	239, // 109: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	240, // 110: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	207, // 111: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	241, // 112: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	242, // 113: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	240, // 104: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	230, // 105: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	223, // 106: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	201, // 107: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	225, // 108: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	241, // 109: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	242, // 110: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	209, // 111: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	243, // 112: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	244, // 113: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
 	74,  // 114: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	243, // 115: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	244, // 116: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	244, // 117: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	207, // 118: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	244, // 119: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	221, // 120: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	245, // 115: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	246, // 116: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	246, // 117: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	209, // 118: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	246, // 119: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	223, // 120: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
 	17,  // 121: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	207, // 122: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	207, // 123: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	209, // 122: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	209, // 123: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
 	84,  // 124: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
 	85,  // 125: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
 	81,  // 126: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	215, // 127: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	215, // 128: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	217, // 129: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	206, // 130: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	207, // 131: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	245, // 132: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	217, // 127: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	217, // 128: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	219, // 129: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	208, // 130: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	209, // 131: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	247, // 132: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
 	11,  // 133: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	206, // 134: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	208, // 134: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
 	93,  // 135: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
 	93,  // 136: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
 	94,  // 137: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
 	17,  // 138: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
 	97,  // 139: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
 	98,  // 140: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	228, // 141: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	200, // 142: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	230, // 141: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	202, // 142: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
 	99,  // 143: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	208, // 144: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	210, // 144: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
 	104, // 145: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	246, // 146: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	207, // 147: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	247, // 148: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	207, // 149: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	215, // 150: orch.v1.Event.source:type_name -> orch.v1.Source
+	248, // 146: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	209, // 147: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	249, // 148: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	209, // 149: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	217, // 150: orch.v1.Event.source:type_name -> orch.v1.Source
 	107, // 151: orch.v1.Event.follows:type_name -> orch.v1.Event
-	248, // 152: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	250, // 152: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
 	13,  // 153: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	249, // 154: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	249, // 155: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	201, // 156: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	250, // 157: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	230, // 158: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	228, // 159: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	251, // 154: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	251, // 155: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	203, // 156: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	252, // 157: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	232, // 158: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	230, // 159: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
 	2,   // 160: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	202, // 161: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	251, // 162: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	230, // 163: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	204, // 161: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	253, // 162: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	232, // 163: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
 	132, // 164: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	203, // 165: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	252, // 166: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	206, // 167: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	253, // 168: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	207, // 169: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	204, // 170: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	206, // 171: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	253, // 172: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	254, // 173: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	254, // 174: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	253, // 175: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	206, // 176: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	255, // 177: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	256, // 178: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	256, // 179: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	257, // 180: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	205, // 165: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	254, // 166: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	208, // 167: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	255, // 168: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	209, // 169: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	206, // 170: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	208, // 171: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	255, // 172: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	256, // 173: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	256, // 174: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	255, // 175: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	208, // 176: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	257, // 177: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	258, // 178: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	258, // 179: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	259, // 180: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
 	166, // 181: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	258, // 182: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	167, // 183: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	259, // 184: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	207, // 185: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	207, // 186: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	207, // 187: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	260, // 188: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	261, // 189: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	262, // 190: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	263, // 191: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	264, // 192: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	265, // 193: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	266, // 194: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	225, // 195: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
-	267, // 196: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 197: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 198: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 199: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	268, // 200: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	269, // 201: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	270, // 202: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	271, // 203: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	272, // 204: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	273, // 205: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	274, // 206: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	275, // 207: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	276, // 208: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	277, // 209: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 210: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 211: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 212: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 213: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 214: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 215: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 216: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 217: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 218: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 219: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 220: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 221: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 222: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 223: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 224: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 225: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 226: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 227: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 228: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 229: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 230: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 231: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 232: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 233: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 234: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	278, // 235: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	279, // 236: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	280, // 237: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	281, // 238: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	282, // 239: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	283, // 240: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	284, // 241: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	285, // 242: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	286, // 243: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 244: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 245: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 246: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 247: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 248: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 249: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 250: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 251: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 252: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 253: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 254: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 255: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 256: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 257: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 258: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 259: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 260: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 261: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 262: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 263: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 264: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	287, // 265: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	288, // 266: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 267: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 268: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 269: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 270: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 271: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 272: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 273: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 274: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	168, // 275: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	170, // 276: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	172, // 277: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	174, // 278: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	176, // 279: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	178, // 280: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	180, // 281: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	289, // 282: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	290, // 283: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	291, // 284: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	184, // 285: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	186, // 286: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	182, // 287: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 288: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 289: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 290: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 291: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 292: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 293: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 294: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 295: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 296: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 297: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 298: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 299: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 300: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 301: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 302: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 303: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 304: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 305: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 306: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 307: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 308: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 309: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 310: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 311: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	187, // 312: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 313: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 314: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 315: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 316: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	292, // 317: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	293, // 318: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	294, // 319: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	295, // 320: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	296, // 321: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	297, // 322: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	298, // 323: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	299, // 324: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	300, // 325: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	301, // 326: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 327: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 328: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 329: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 330: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 331: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 332: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 333: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 334: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 335: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 336: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 337: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 338: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 339: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 340: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 341: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 342: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 343: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 344: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 345: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 346: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 347: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 348: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 349: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 350: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 351: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	302, // 352: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	303, // 353: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	304, // 354: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	305, // 355: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	306, // 356: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	307, // 357: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	308, // 358: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	309, // 359: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	310, // 360: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 361: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 362: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 363: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 364: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 365: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 366: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 367: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 368: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 369: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 370: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 371: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 372: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 373: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 374: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 375: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 376: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 377: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 378: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	311, // 379: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 380: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 381: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	287, // 382: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	312, // 383: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 384: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 385: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 386: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 387: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 388: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 389: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 390: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 391: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	169, // 392: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	171, // 393: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	173, // 394: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	175, // 395: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	177, // 396: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	179, // 397: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	181, // 398: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	313, // 399: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	314, // 400: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	315, // 401: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	185, // 402: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 403: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	183, // 404: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 405: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 406: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 407: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 408: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 409: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 410: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 411: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 412: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	316, // 413: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 414: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 415: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 416: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 417: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 418: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 419: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 420: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 421: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 422: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 423: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	255, // 424: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 425: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	256, // 426: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 427: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 428: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	188, // 429: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 430: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	314, // [314:431] is the sub-list for method output_type
-	197, // [197:314] is the sub-list for method input_type
-	197, // [197:197] is the sub-list for extension type_name
-	197, // [197:197] is the sub-list for extension extendee
-	0,   // [0:197] is the sub-list for field type_name
+	260, // 182: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	169, // 183: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	261, // 184: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	167, // 185: orch.v1.RouteStatus.own_certificate:type_name -> orch.v1.OwnCertificateStatus
+	209, // 186: orch.v1.OwnCertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	168, // 187: orch.v1.OwnCertificateStatus.problems:type_name -> orch.v1.OwnCertificateProblem
+	209, // 188: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	209, // 189: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	209, // 190: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	262, // 191: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	263, // 192: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	264, // 193: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	265, // 194: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	266, // 195: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	267, // 196: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	268, // 197: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	227, // 198: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
+	269, // 199: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 200: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 201: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 202: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	270, // 203: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	271, // 204: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	272, // 205: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	273, // 206: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	274, // 207: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	275, // 208: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	276, // 209: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	277, // 210: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	278, // 211: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	279, // 212: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 213: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 214: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 215: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 216: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 217: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 218: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 219: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 220: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 221: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 222: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 223: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 224: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 225: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 226: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 227: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 228: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 229: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 230: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 231: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 232: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 233: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 234: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 235: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 236: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 237: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	280, // 238: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	281, // 239: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	282, // 240: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	283, // 241: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	284, // 242: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	285, // 243: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	286, // 244: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	287, // 245: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	288, // 246: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 247: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 248: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 249: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 250: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 251: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 252: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 253: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 254: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 255: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 256: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 257: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 258: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 259: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 260: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 261: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 262: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 263: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 264: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 265: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 266: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 267: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	289, // 268: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	290, // 269: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 270: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 271: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 272: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 273: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 274: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 275: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 276: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 277: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	170, // 278: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	172, // 279: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	174, // 280: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	176, // 281: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	178, // 282: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	180, // 283: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	182, // 284: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	291, // 285: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	292, // 286: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	293, // 287: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	186, // 288: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	188, // 289: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	184, // 290: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 291: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 292: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 293: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 294: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 295: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 296: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 297: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 298: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 299: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 300: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 301: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 302: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 303: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 304: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 305: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 306: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 307: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 308: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 309: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 310: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 311: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 312: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 313: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 314: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	189, // 315: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 316: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 317: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 318: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 319: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	294, // 320: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	295, // 321: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	296, // 322: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	297, // 323: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	298, // 324: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	299, // 325: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	300, // 326: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	301, // 327: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	302, // 328: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	303, // 329: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 330: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 331: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 332: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 333: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 334: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 335: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 336: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 337: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 338: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 339: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 340: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 341: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 342: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 343: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 344: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 345: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 346: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 347: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 348: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 349: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 350: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 351: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 352: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 353: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 354: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	304, // 355: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	305, // 356: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	306, // 357: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	307, // 358: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	308, // 359: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	309, // 360: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	310, // 361: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	311, // 362: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	312, // 363: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 364: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 365: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 366: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 367: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 368: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 369: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 370: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 371: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 372: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 373: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 374: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 375: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 376: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 377: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 378: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 379: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 380: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 381: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	313, // 382: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 383: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 384: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	289, // 385: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	314, // 386: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 387: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 388: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 389: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 390: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 391: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 392: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 393: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 394: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	171, // 395: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	173, // 396: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	175, // 397: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	177, // 398: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	179, // 399: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	181, // 400: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	183, // 401: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	315, // 402: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	316, // 403: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	317, // 404: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	187, // 405: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	187, // 406: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 407: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 408: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 409: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 410: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 411: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 412: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 413: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 414: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 415: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	318, // 416: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 417: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 418: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 419: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 420: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 421: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 422: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 423: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 424: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 425: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 426: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	257, // 427: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 428: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	258, // 429: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 430: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 431: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	190, // 432: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 433: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	317, // [317:434] is the sub-list for method output_type
+	200, // [200:317] is the sub-list for method input_type
+	200, // [200:200] is the sub-list for extension type_name
+	200, // [200:200] is the sub-list for extension extendee
+	0,   // [0:200] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -14439,14 +14576,14 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_cluster_proto_msgTypes[66].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[87].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[150].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[186].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[188].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   205,
+			NumMessages:   207,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,27 +26,28 @@ const (
 
 // Route is one published port.
 type Route struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	HostIp         string                 `protobuf:"bytes,1,opt,name=host_ip,json=hostIp,proto3" json:"host_ip,omitempty"` // empty: every address
-	Port           uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
-	Targets        []*Target              `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`   // tasks in rotation; may be empty
-	Protocol       string                 `protobuf:"bytes,4,opt,name=protocol,proto3" json:"protocol,omitempty"` // tcp | udp | http | https
-	Steered        bool                   `protobuf:"varint,6,opt,name=steered,proto3" json:"steered,omitempty"`  // fresh targets get new_percent of the connections, the others the rest
-	NewPercent     uint32                 `protobuf:"varint,7,opt,name=new_percent,json=newPercent,proto3" json:"new_percent,omitempty"`
-	ProxyProtocol  bool                   `protobuf:"varint,5,opt,name=proxy_protocol,json=proxyProtocol,proto3" json:"proxy_protocol,omitempty"`    // tcp, or passthrough: tasks get the client's address by PROXY protocol, version 2
-	Inside         bool                   `protobuf:"varint,8,opt,name=inside,proto3" json:"inside,omitempty"`                                       // for tasks of this node: host_ip may not exist yet
-	Service        string                 `protobuf:"bytes,9,opt,name=service,proto3" json:"service,omitempty"`                                      // id
-	Only           string                 `protobuf:"bytes,10,opt,name=only,proto3" json:"only,omitempty"`                                           // CIDR of the allowed clients; empty: all
-	Rule           *Rule                  `protobuf:"bytes,11,opt,name=rule,proto3" json:"rule,omitempty"`                                           // http, https: which of the port's requests it takes; unset: those that no rule takes
-	MirrorPercent  uint32                 `protobuf:"varint,12,opt,name=mirror_percent,json=mirrorPercent,proto3" json:"mirror_percent,omitempty"`   // http, https: of the requests, fresh targets get copies, whose responses are dropped
-	MirrorMethods  []string               `protobuf:"bytes,13,rep,name=mirror_methods,json=mirrorMethods,proto3" json:"mirror_methods,omitempty"`    // of these requests; empty: those that change nothing
-	AuthTargets    []*Target              `protobuf:"bytes,14,rep,name=auth_targets,json=authTargets,proto3" json:"auth_targets,omitempty"`          // tasks in rotation of the service of the rule's forward_auth
-	Autoscaled     *Autoscaled            `protobuf:"bytes,15,opt,name=autoscaled,proto3" json:"autoscaled,omitempty"`                               // unset: the load is not counted
-	AuthAutoscaled *Autoscaled            `protobuf:"bytes,16,opt,name=auth_autoscaled,json=authAutoscaled,proto3" json:"auth_autoscaled,omitempty"` // of the service of the rule's forward_auth
-	ForRole        bool                   `protobuf:"varint,17,opt,name=for_role,json=forRole,proto3" json:"for_role,omitempty"`                     // tcp: connections are reset once their task is neither among the targets nor kept
-	Kept           []string               `protobuf:"bytes,18,rep,name=kept,proto3" json:"kept,omitempty"`                                           // with for_role: ids of the tasks that get no new connections, but keep theirs
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	HostIp          string                 `protobuf:"bytes,1,opt,name=host_ip,json=hostIp,proto3" json:"host_ip,omitempty"` // empty: every address
+	Port            uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	Targets         []*Target              `protobuf:"bytes,3,rep,name=targets,proto3" json:"targets,omitempty"`   // tasks in rotation; may be empty
+	Protocol        string                 `protobuf:"bytes,4,opt,name=protocol,proto3" json:"protocol,omitempty"` // tcp | udp | http | https
+	Steered         bool                   `protobuf:"varint,6,opt,name=steered,proto3" json:"steered,omitempty"`  // fresh targets get new_percent of the connections, the others the rest
+	NewPercent      uint32                 `protobuf:"varint,7,opt,name=new_percent,json=newPercent,proto3" json:"new_percent,omitempty"`
+	ProxyProtocol   bool                   `protobuf:"varint,5,opt,name=proxy_protocol,json=proxyProtocol,proto3" json:"proxy_protocol,omitempty"`       // tcp, or passthrough: tasks get the client's address by PROXY protocol, version 2
+	Inside          bool                   `protobuf:"varint,8,opt,name=inside,proto3" json:"inside,omitempty"`                                          // for tasks of this node: host_ip may not exist yet
+	Service         string                 `protobuf:"bytes,9,opt,name=service,proto3" json:"service,omitempty"`                                         // id
+	Only            string                 `protobuf:"bytes,10,opt,name=only,proto3" json:"only,omitempty"`                                              // CIDR of the allowed clients; empty: all
+	Rule            *Rule                  `protobuf:"bytes,11,opt,name=rule,proto3" json:"rule,omitempty"`                                              // http, https: which of the port's requests it takes; unset: those that no rule takes
+	MirrorPercent   uint32                 `protobuf:"varint,12,opt,name=mirror_percent,json=mirrorPercent,proto3" json:"mirror_percent,omitempty"`      // http, https: of the requests, fresh targets get copies, whose responses are dropped
+	MirrorMethods   []string               `protobuf:"bytes,13,rep,name=mirror_methods,json=mirrorMethods,proto3" json:"mirror_methods,omitempty"`       // of these requests; empty: those that change nothing
+	AuthTargets     []*Target              `protobuf:"bytes,14,rep,name=auth_targets,json=authTargets,proto3" json:"auth_targets,omitempty"`             // tasks in rotation of the service of the rule's forward_auth
+	Autoscaled      *Autoscaled            `protobuf:"bytes,15,opt,name=autoscaled,proto3" json:"autoscaled,omitempty"`                                  // unset: the load is not counted
+	AuthAutoscaled  *Autoscaled            `protobuf:"bytes,16,opt,name=auth_autoscaled,json=authAutoscaled,proto3" json:"auth_autoscaled,omitempty"`    // of the service of the rule's forward_auth
+	ForRole         bool                   `protobuf:"varint,17,opt,name=for_role,json=forRole,proto3" json:"for_role,omitempty"`                        // tcp: connections are reset once their task is neither among the targets nor kept
+	Kept            []string               `protobuf:"bytes,18,rep,name=kept,proto3" json:"kept,omitempty"`                                              // with for_role: ids of the tasks that get no new connections, but keep theirs
+	DrainingTargets []*Target              `protobuf:"bytes,19,rep,name=draining_targets,json=drainingTargets,proto3" json:"draining_targets,omitempty"` // with the rule's assets: asked for the files that another version lacks
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
@@ -205,6 +206,13 @@ func (x *Route) GetKept() []string {
 	return nil
 }
 
+func (x *Route) GetDrainingTargets() []*Target {
+	if x != nil {
+		return x.DrainingTargets
+	}
+	return nil
+}
+
 // Autoscaled describes a service whose load the ingress counts, as EndpointService does.
 type Autoscaled struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -296,6 +304,7 @@ type Rule struct {
 	RateLimit      *RateLimit             `protobuf:"bytes,25,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	Maintenance    *Maintenance           `protobuf:"bytes,26,opt,name=maintenance,proto3" json:"maintenance,omitempty"` // unset: off
 	Prefix         bool                   `protobuf:"varint,27,opt,name=prefix,proto3" json:"prefix,omitempty"`          // as in RouteSpec
+	Assets         string                 `protobuf:"bytes,28,opt,name=assets,proto3" json:"assets,omitempty"`           // as in RouteSpec
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -517,6 +526,13 @@ func (x *Rule) GetPrefix() bool {
 		return x.Prefix
 	}
 	return false
+}
+
+func (x *Rule) GetAssets() string {
+	if x != nil {
+		return x.Assets
+	}
+	return ""
 }
 
 // ErrorPage is the body of a response that a node makes itself.
@@ -824,7 +840,7 @@ var File_engine_api_ingress_proto protoreflect.FileDescriptor
 
 const file_engine_api_ingress_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/ingress.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/route.proto\"\xea\x04\n" +
+	"\x18engine/api/ingress.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/route.proto\"\xa6\x05\n" +
 	"\x05Route\x12\x17\n" +
 	"\ahost_ip\x18\x01 \x01(\tR\x06hostIp\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12)\n" +
@@ -847,12 +863,13 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	"autoscaled\x12<\n" +
 	"\x0fauth_autoscaled\x18\x10 \x01(\v2\x13.orch.v1.AutoscaledR\x0eauthAutoscaled\x12\x19\n" +
 	"\bfor_role\x18\x11 \x01(\bR\aforRole\x12\x12\n" +
-	"\x04kept\x18\x12 \x03(\tR\x04kept\"V\n" +
+	"\x04kept\x18\x12 \x03(\tR\x04kept\x12:\n" +
+	"\x10draining_targets\x18\x13 \x03(\v2\x0f.orch.v1.TargetR\x0fdrainingTargets\"V\n" +
 	"\n" +
 	"Autoscaled\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06asleep\x18\x02 \x01(\bR\x06asleep\x12\x16\n" +
-	"\x06ignore\x18\x03 \x03(\tR\x06ignore\"\xdc\t\n" +
+	"\x06ignore\x18\x03 \x03(\tR\x06ignore\"\xf4\t\n" +
 	"\x04Rule\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -887,7 +904,8 @@ const file_engine_api_ingress_proto_rawDesc = "" +
 	"\n" +
 	"rate_limit\x18\x19 \x01(\v2\x12.orch.v1.RateLimitR\trateLimit\x126\n" +
 	"\vmaintenance\x18\x1a \x01(\v2\x14.orch.v1.MaintenanceR\vmaintenance\x12\x16\n" +
-	"\x06prefix\x18\x1b \x01(\bR\x06prefix\x1a:\n" +
+	"\x06prefix\x18\x1b \x01(\bR\x06prefix\x12\x16\n" +
+	"\x06assets\x18\x1c \x01(\tR\x06assets\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -961,24 +979,25 @@ var file_engine_api_ingress_proto_depIdxs = []int32{
 	6,  // 2: orch.v1.Route.auth_targets:type_name -> orch.v1.Target
 	1,  // 3: orch.v1.Route.autoscaled:type_name -> orch.v1.Autoscaled
 	1,  // 4: orch.v1.Route.auth_autoscaled:type_name -> orch.v1.Autoscaled
-	7,  // 5: orch.v1.Rule.headers:type_name -> orch.v1.Rule.HeadersEntry
-	8,  // 6: orch.v1.Rule.request_headers:type_name -> orch.v1.Rule.RequestHeadersEntry
-	10, // 7: orch.v1.Rule.timeout:type_name -> google.protobuf.Duration
-	4,  // 8: orch.v1.Rule.tracing:type_name -> orch.v1.Tracing
-	11, // 9: orch.v1.Rule.compress:type_name -> orch.v1.Compression
-	12, // 10: orch.v1.Rule.sticky:type_name -> orch.v1.Sticky
-	9,  // 11: orch.v1.Rule.error_pages:type_name -> orch.v1.Rule.ErrorPagesEntry
-	13, // 12: orch.v1.Rule.task_tls:type_name -> orch.v1.TaskTls
-	14, // 13: orch.v1.Rule.cors:type_name -> orch.v1.Cors
-	15, // 14: orch.v1.Rule.forward_auth:type_name -> orch.v1.ForwardAuth
-	16, // 15: orch.v1.Rule.rate_limit:type_name -> orch.v1.RateLimit
-	17, // 16: orch.v1.Rule.maintenance:type_name -> orch.v1.Maintenance
-	3,  // 17: orch.v1.Rule.ErrorPagesEntry.value:type_name -> orch.v1.ErrorPage
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	6,  // 5: orch.v1.Route.draining_targets:type_name -> orch.v1.Target
+	7,  // 6: orch.v1.Rule.headers:type_name -> orch.v1.Rule.HeadersEntry
+	8,  // 7: orch.v1.Rule.request_headers:type_name -> orch.v1.Rule.RequestHeadersEntry
+	10, // 8: orch.v1.Rule.timeout:type_name -> google.protobuf.Duration
+	4,  // 9: orch.v1.Rule.tracing:type_name -> orch.v1.Tracing
+	11, // 10: orch.v1.Rule.compress:type_name -> orch.v1.Compression
+	12, // 11: orch.v1.Rule.sticky:type_name -> orch.v1.Sticky
+	9,  // 12: orch.v1.Rule.error_pages:type_name -> orch.v1.Rule.ErrorPagesEntry
+	13, // 13: orch.v1.Rule.task_tls:type_name -> orch.v1.TaskTls
+	14, // 14: orch.v1.Rule.cors:type_name -> orch.v1.Cors
+	15, // 15: orch.v1.Rule.forward_auth:type_name -> orch.v1.ForwardAuth
+	16, // 16: orch.v1.Rule.rate_limit:type_name -> orch.v1.RateLimit
+	17, // 17: orch.v1.Rule.maintenance:type_name -> orch.v1.Maintenance
+	3,  // 18: orch.v1.Rule.ErrorPagesEntry.value:type_name -> orch.v1.ErrorPage
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_ingress_proto_init() }

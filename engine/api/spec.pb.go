@@ -714,9 +714,14 @@ type RouteSpec struct {
 	ForwardAuth *ForwardAuth      `protobuf:"bytes,26,opt,name=forward_auth,json=forwardAuth,proto3" json:"forward_auth,omitempty"`
 	RateLimit   *RateLimit        `protobuf:"bytes,27,opt,name=rate_limit,json=rateLimit,proto3" json:"rate_limit,omitempty"`
 	// The stack whose route for the same requests this one replaces, once it can serve. Nodes get only one of the two.
-	TakeOver      string   `protobuf:"bytes,28,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
-	Prefix        bool     `protobuf:"varint,29,opt,name=prefix,proto3" json:"prefix,omitempty"`                       // `path` also matches within a segment: "/admin" takes "/admin.php"
-	ShareWith     []string `protobuf:"bytes,30,rep,name=share_with,json=shareWith,proto3" json:"share_with,omitempty"` // patterns of stacks that may use its host name
+	TakeOver  string   `protobuf:"bytes,28,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	Prefix    bool     `protobuf:"varint,29,opt,name=prefix,proto3" json:"prefix,omitempty"`                       // `path` also matches within a segment: "/admin" takes "/admin.php"
+	ShareWith []string `protobuf:"bytes,30,rep,name=share_with,json=shareWith,proto3" json:"share_with,omitempty"` // patterns of stacks that may use its host name
+	// Requests below this path that one version answers with status 404 are tried on the others; older nodes don't. It is
+	// the path that clients ask for, without a slash at the end unless it is "/". Empty: none.
+	Assets string `protobuf:"bytes,31,opt,name=assets,proto3" json:"assets,omitempty"`
+	// tls "secret": what nodes serve while `certificate` and `key` are no usable pair; set by the engine.
+	LastGoodPair  *CertificatePair `protobuf:"bytes,32,opt,name=last_good_pair,json=lastGoodPair,proto3" json:"last_good_pair,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,6 +966,89 @@ func (x *RouteSpec) GetShareWith() []string {
 	return nil
 }
 
+func (x *RouteSpec) GetAssets() string {
+	if x != nil {
+		return x.Assets
+	}
+	return ""
+}
+
+func (x *RouteSpec) GetLastGoodPair() *CertificatePair {
+	if x != nil {
+		return x.LastGoodPair
+	}
+	return nil
+}
+
+// CertificatePair names the values of two secrets: a certificate chain and its private key.
+type CertificatePair struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Certificate       string                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	CertificateDigest string                 `protobuf:"bytes,2,opt,name=certificate_digest,json=certificateDigest,proto3" json:"certificate_digest,omitempty"`
+	Key               string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	KeyDigest         string                 `protobuf:"bytes,4,opt,name=key_digest,json=keyDigest,proto3" json:"key_digest,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *CertificatePair) Reset() {
+	*x = CertificatePair{}
+	mi := &file_engine_api_spec_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertificatePair) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertificatePair) ProtoMessage() {}
+
+func (x *CertificatePair) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertificatePair.ProtoReflect.Descriptor instead.
+func (*CertificatePair) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CertificatePair) GetCertificate() string {
+	if x != nil {
+		return x.Certificate
+	}
+	return ""
+}
+
+func (x *CertificatePair) GetCertificateDigest() string {
+	if x != nil {
+		return x.CertificateDigest
+	}
+	return ""
+}
+
+func (x *CertificatePair) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *CertificatePair) GetKeyDigest() string {
+	if x != nil {
+		return x.KeyDigest
+	}
+	return ""
+}
+
 // TaskSpec is the specification of a task. Its hash is the service's version.
 type TaskSpec struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1023,7 +1111,7 @@ type TaskSpec struct {
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1035,7 +1123,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1048,7 +1136,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TaskSpec) GetRuntime() string {
@@ -1392,7 +1480,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1492,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1505,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Role) GetName() string {
@@ -1466,7 +1554,7 @@ type BuildSpec struct {
 
 func (x *BuildSpec) Reset() {
 	*x = BuildSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1566,7 @@ func (x *BuildSpec) String() string {
 func (*BuildSpec) ProtoMessage() {}
 
 func (x *BuildSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1579,7 @@ func (x *BuildSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildSpec.ProtoReflect.Descriptor instead.
 func (*BuildSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BuildSpec) GetContext() string {
@@ -1597,7 +1685,7 @@ type BuildSecret struct {
 
 func (x *BuildSecret) Reset() {
 	*x = BuildSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1697,7 @@ func (x *BuildSecret) String() string {
 func (*BuildSecret) ProtoMessage() {}
 
 func (x *BuildSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1710,7 @@ func (x *BuildSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildSecret.ProtoReflect.Descriptor instead.
 func (*BuildSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BuildSecret) GetId() string {
@@ -1657,7 +1745,7 @@ type PlatformImage struct {
 
 func (x *PlatformImage) Reset() {
 	*x = PlatformImage{}
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1757,7 @@ func (x *PlatformImage) String() string {
 func (*PlatformImage) ProtoMessage() {}
 
 func (x *PlatformImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1770,7 @@ func (x *PlatformImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlatformImage.ProtoReflect.Descriptor instead.
 func (*PlatformImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlatformImage) GetPlatform() string {
@@ -1715,7 +1803,7 @@ type Sidecar struct {
 
 func (x *Sidecar) Reset() {
 	*x = Sidecar{}
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1815,7 @@ func (x *Sidecar) String() string {
 func (*Sidecar) ProtoMessage() {}
 
 func (x *Sidecar) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1828,7 @@ func (x *Sidecar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sidecar.ProtoReflect.Descriptor instead.
 func (*Sidecar) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Sidecar) GetName() string {
@@ -1791,7 +1879,7 @@ type HostPort struct {
 
 func (x *HostPort) Reset() {
 	*x = HostPort{}
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +1891,7 @@ func (x *HostPort) String() string {
 func (*HostPort) ProtoMessage() {}
 
 func (x *HostPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +1904,7 @@ func (x *HostPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPort.ProtoReflect.Descriptor instead.
 func (*HostPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HostPort) GetPort() uint32 {
@@ -1867,7 +1955,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1967,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +1980,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PortSpec) GetTarget() uint32 {
@@ -1992,7 +2080,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2092,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2105,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Mount) GetType() string {
@@ -2159,7 +2247,7 @@ type FileRef struct {
 
 func (x *FileRef) Reset() {
 	*x = FileRef{}
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2259,7 @@ func (x *FileRef) String() string {
 func (*FileRef) ProtoMessage() {}
 
 func (x *FileRef) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2272,7 @@ func (x *FileRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRef.ProtoReflect.Descriptor instead.
 func (*FileRef) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FileRef) GetName() string {
@@ -2302,7 +2390,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2314,7 +2402,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2327,7 +2415,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HealthCheck) GetType() string {
@@ -2435,7 +2523,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2535,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2548,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Resources) GetCpusMilli() int64 {
@@ -2519,7 +2607,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2619,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2632,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -2589,7 +2677,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2689,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2702,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Dependency) GetService() string {
@@ -2679,7 +2767,7 @@ type RolloutPolicy struct {
 
 func (x *RolloutPolicy) Reset() {
 	*x = RolloutPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2779,7 @@ func (x *RolloutPolicy) String() string {
 func (*RolloutPolicy) ProtoMessage() {}
 
 func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +2792,7 @@ func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPolicy.ProtoReflect.Descriptor instead.
 func (*RolloutPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RolloutPolicy) GetParallelism() string {
@@ -2840,7 +2928,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2852,7 +2940,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2865,7 +2953,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RestartPolicy) GetCondition() string {
@@ -2933,7 +3021,7 @@ type JobPolicy struct {
 
 func (x *JobPolicy) Reset() {
 	*x = JobPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3033,7 @@ func (x *JobPolicy) String() string {
 func (*JobPolicy) ProtoMessage() {}
 
 func (x *JobPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3046,7 @@ func (x *JobPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicy.ProtoReflect.Descriptor instead.
 func (*JobPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JobPolicy) GetSchedule() string {
@@ -3070,7 +3158,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3170,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3183,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Probe) GetType() string {
@@ -3207,7 +3295,7 @@ type LogPolicy struct {
 
 func (x *LogPolicy) Reset() {
 	*x = LogPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3219,7 +3307,7 @@ func (x *LogPolicy) String() string {
 func (*LogPolicy) ProtoMessage() {}
 
 func (x *LogPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3232,7 +3320,7 @@ func (x *LogPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPolicy.ProtoReflect.Descriptor instead.
 func (*LogPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LogPolicy) GetDriver() string {
@@ -3277,7 +3365,7 @@ type NetworkSpec struct {
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3377,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3390,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -3400,7 +3488,7 @@ type VolumeSpec struct {
 
 func (x *VolumeSpec) Reset() {
 	*x = VolumeSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +3500,7 @@ func (x *VolumeSpec) String() string {
 func (*VolumeSpec) ProtoMessage() {}
 
 func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3513,7 @@ func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSpec.ProtoReflect.Descriptor instead.
 func (*VolumeSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VolumeSpec) GetName() string {
@@ -3570,7 +3658,7 @@ type HistorySpec struct {
 
 func (x *HistorySpec) Reset() {
 	*x = HistorySpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3582,7 +3670,7 @@ func (x *HistorySpec) String() string {
 func (*HistorySpec) ProtoMessage() {}
 
 func (x *HistorySpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3595,7 +3683,7 @@ func (x *HistorySpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistorySpec.ProtoReflect.Descriptor instead.
 func (*HistorySpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HistorySpec) GetOf() string {
@@ -3643,7 +3731,7 @@ type BackupSpec struct {
 
 func (x *BackupSpec) Reset() {
 	*x = BackupSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3655,7 +3743,7 @@ func (x *BackupSpec) String() string {
 func (*BackupSpec) ProtoMessage() {}
 
 func (x *BackupSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3668,7 +3756,7 @@ func (x *BackupSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSpec.ProtoReflect.Descriptor instead.
 func (*BackupSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BackupSpec) GetTarget() string {
@@ -3783,7 +3871,7 @@ type BackupKeep struct {
 
 func (x *BackupKeep) Reset() {
 	*x = BackupKeep{}
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3795,7 +3883,7 @@ func (x *BackupKeep) String() string {
 func (*BackupKeep) ProtoMessage() {}
 
 func (x *BackupKeep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3808,7 +3896,7 @@ func (x *BackupKeep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
 func (*BackupKeep) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BackupKeep) GetHourly() uint32 {
@@ -3863,7 +3951,7 @@ type SecretSpec struct {
 
 func (x *SecretSpec) Reset() {
 	*x = SecretSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3875,7 +3963,7 @@ func (x *SecretSpec) String() string {
 func (*SecretSpec) ProtoMessage() {}
 
 func (x *SecretSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3888,7 +3976,7 @@ func (x *SecretSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSpec.ProtoReflect.Descriptor instead.
 func (*SecretSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SecretSpec) GetName() string {
@@ -3967,7 +4055,7 @@ type SecretSource struct {
 
 func (x *SecretSource) Reset() {
 	*x = SecretSource{}
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4067,7 @@ func (x *SecretSource) String() string {
 func (*SecretSource) ProtoMessage() {}
 
 func (x *SecretSource) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4080,7 @@ func (x *SecretSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSource.ProtoReflect.Descriptor instead.
 func (*SecretSource) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SecretSource) GetEnv() string {
@@ -4035,7 +4123,7 @@ type EncryptedFile struct {
 
 func (x *EncryptedFile) Reset() {
 	*x = EncryptedFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4135,7 @@ func (x *EncryptedFile) String() string {
 func (*EncryptedFile) ProtoMessage() {}
 
 func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4148,7 @@ func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptedFile.ProtoReflect.Descriptor instead.
 func (*EncryptedFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *EncryptedFile) GetPath() string {
@@ -4095,7 +4183,7 @@ type GivenSecret struct {
 
 func (x *GivenSecret) Reset() {
 	*x = GivenSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4107,7 +4195,7 @@ func (x *GivenSecret) String() string {
 func (*GivenSecret) ProtoMessage() {}
 
 func (x *GivenSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4120,7 +4208,7 @@ func (x *GivenSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenSecret.ProtoReflect.Descriptor instead.
 func (*GivenSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GivenSecret) GetName() string {
@@ -4153,7 +4241,7 @@ type ConfigSpec struct {
 
 func (x *ConfigSpec) Reset() {
 	*x = ConfigSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4253,7 @@ func (x *ConfigSpec) String() string {
 func (*ConfigSpec) ProtoMessage() {}
 
 func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4266,7 @@ func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigSpec.ProtoReflect.Descriptor instead.
 func (*ConfigSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ConfigSpec) GetName() string {
@@ -4235,7 +4323,7 @@ type Bundle struct {
 
 func (x *Bundle) Reset() {
 	*x = Bundle{}
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4247,7 +4335,7 @@ func (x *Bundle) String() string {
 func (*Bundle) ProtoMessage() {}
 
 func (x *Bundle) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4260,7 +4348,7 @@ func (x *Bundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bundle.ProtoReflect.Descriptor instead.
 func (*Bundle) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Bundle) GetRoot() string {
@@ -4294,7 +4382,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4306,7 +4394,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4319,7 +4407,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -4353,7 +4441,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_engine_api_spec_proto_msgTypes[37]
+	mi := &file_engine_api_spec_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4453,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[37]
+	mi := &file_engine_api_spec_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4466,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Change) GetAction() string {
@@ -4442,7 +4530,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_engine_api_spec_proto_msgTypes[38]
+	mi := &file_engine_api_spec_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4454,7 +4542,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[38]
+	mi := &file_engine_api_spec_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4467,7 +4555,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -4588,7 +4676,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05every\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x12\x18\n" +
 	"\x04when\x18\x05 \x01(\tB\x04\x88\xb5\x18\n" +
-	"R\x04when\"\xad\v\n" +
+	"R\x04when\"\x99\f\n" +
 	"\tRouteSpec\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -4625,7 +4713,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\ttake_over\x18\x1c \x01(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\btakeOver\x12\x1c\n" +
 	"\x06prefix\x18\x1d \x01(\bB\x04\x88\xb5\x18\vR\x06prefix\x12'\n" +
 	"\n" +
-	"share_with\x18\x1e \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\tshareWith\x1a:\n" +
+	"share_with\x18\x1e \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\tshareWith\x12 \n" +
+	"\x06assets\x18\x1f \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06assets\x12H\n" +
+	"\x0elast_good_pair\x18  \x01(\v2\x18.orch.v1.CertificatePairB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\flastGoodPair\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -4637,7 +4727,13 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fErrorPagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x0f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbb\x01\n" +
+	"\x0fCertificatePair\x12*\n" +
+	"\vcertificate\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\vcertificate\x127\n" +
+	"\x12certificate_digest\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x11certificateDigest\x12\x1a\n" +
+	"\x03key\x18\x03 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x03key\x12'\n" +
+	"\n" +
+	"key_digest\x18\x04 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\tkeyDigest\"\xb8\x0f\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x1e\n" +
@@ -5050,7 +5146,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -5058,169 +5154,171 @@ var file_engine_api_spec_proto_goTypes = []any{
 	(*AutoscaleSpec)(nil),       // 3: orch.v1.AutoscaleSpec
 	(*AlertSpec)(nil),           // 4: orch.v1.AlertSpec
 	(*RouteSpec)(nil),           // 5: orch.v1.RouteSpec
-	(*TaskSpec)(nil),            // 6: orch.v1.TaskSpec
-	(*Role)(nil),                // 7: orch.v1.Role
-	(*BuildSpec)(nil),           // 8: orch.v1.BuildSpec
-	(*BuildSecret)(nil),         // 9: orch.v1.BuildSecret
-	(*PlatformImage)(nil),       // 10: orch.v1.PlatformImage
-	(*Sidecar)(nil),             // 11: orch.v1.Sidecar
-	(*HostPort)(nil),            // 12: orch.v1.HostPort
-	(*PortSpec)(nil),            // 13: orch.v1.PortSpec
-	(*Mount)(nil),               // 14: orch.v1.Mount
-	(*FileRef)(nil),             // 15: orch.v1.FileRef
-	(*HealthCheck)(nil),         // 16: orch.v1.HealthCheck
-	(*Resources)(nil),           // 17: orch.v1.Resources
-	(*Placement)(nil),           // 18: orch.v1.Placement
-	(*Dependency)(nil),          // 19: orch.v1.Dependency
-	(*RolloutPolicy)(nil),       // 20: orch.v1.RolloutPolicy
-	(*RestartPolicy)(nil),       // 21: orch.v1.RestartPolicy
-	(*JobPolicy)(nil),           // 22: orch.v1.JobPolicy
-	(*Probe)(nil),               // 23: orch.v1.Probe
-	(*LogPolicy)(nil),           // 24: orch.v1.LogPolicy
-	(*NetworkSpec)(nil),         // 25: orch.v1.NetworkSpec
-	(*VolumeSpec)(nil),          // 26: orch.v1.VolumeSpec
-	(*HistorySpec)(nil),         // 27: orch.v1.HistorySpec
-	(*BackupSpec)(nil),          // 28: orch.v1.BackupSpec
-	(*BackupKeep)(nil),          // 29: orch.v1.BackupKeep
-	(*SecretSpec)(nil),          // 30: orch.v1.SecretSpec
-	(*SecretSource)(nil),        // 31: orch.v1.SecretSource
-	(*EncryptedFile)(nil),       // 32: orch.v1.EncryptedFile
-	(*GivenSecret)(nil),         // 33: orch.v1.GivenSecret
-	(*ConfigSpec)(nil),          // 34: orch.v1.ConfigSpec
-	(*Bundle)(nil),              // 35: orch.v1.Bundle
-	(*BundleFile)(nil),          // 36: orch.v1.BundleFile
-	(*Change)(nil),              // 37: orch.v1.Change
-	(*FieldChange)(nil),         // 38: orch.v1.FieldChange
-	nil,                         // 39: orch.v1.StackSpec.LabelsEntry
-	nil,                         // 40: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 41: orch.v1.ServiceSpec.FolderCopiesEntry
-	nil,                         // 42: orch.v1.ServiceSpec.NetworkNamesEntry
-	nil,                         // 43: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 44: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 45: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 46: orch.v1.RouteSpec.ErrorPagesEntry
-	nil,                         // 47: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 48: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 49: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 50: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 51: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 52: orch.v1.BuildSpec.ContextsEntry
-	nil,                         // 53: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 54: orch.v1.Probe.MarginsEntry
-	nil,                         // 55: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 56: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 57: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 58: google.protobuf.Duration
-	(*Compression)(nil),         // 59: orch.v1.Compression
-	(*Sticky)(nil),              // 60: orch.v1.Sticky
-	(*TaskTls)(nil),             // 61: orch.v1.TaskTls
-	(*Cors)(nil),                // 62: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 63: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 64: orch.v1.RateLimit
+	(*CertificatePair)(nil),     // 6: orch.v1.CertificatePair
+	(*TaskSpec)(nil),            // 7: orch.v1.TaskSpec
+	(*Role)(nil),                // 8: orch.v1.Role
+	(*BuildSpec)(nil),           // 9: orch.v1.BuildSpec
+	(*BuildSecret)(nil),         // 10: orch.v1.BuildSecret
+	(*PlatformImage)(nil),       // 11: orch.v1.PlatformImage
+	(*Sidecar)(nil),             // 12: orch.v1.Sidecar
+	(*HostPort)(nil),            // 13: orch.v1.HostPort
+	(*PortSpec)(nil),            // 14: orch.v1.PortSpec
+	(*Mount)(nil),               // 15: orch.v1.Mount
+	(*FileRef)(nil),             // 16: orch.v1.FileRef
+	(*HealthCheck)(nil),         // 17: orch.v1.HealthCheck
+	(*Resources)(nil),           // 18: orch.v1.Resources
+	(*Placement)(nil),           // 19: orch.v1.Placement
+	(*Dependency)(nil),          // 20: orch.v1.Dependency
+	(*RolloutPolicy)(nil),       // 21: orch.v1.RolloutPolicy
+	(*RestartPolicy)(nil),       // 22: orch.v1.RestartPolicy
+	(*JobPolicy)(nil),           // 23: orch.v1.JobPolicy
+	(*Probe)(nil),               // 24: orch.v1.Probe
+	(*LogPolicy)(nil),           // 25: orch.v1.LogPolicy
+	(*NetworkSpec)(nil),         // 26: orch.v1.NetworkSpec
+	(*VolumeSpec)(nil),          // 27: orch.v1.VolumeSpec
+	(*HistorySpec)(nil),         // 28: orch.v1.HistorySpec
+	(*BackupSpec)(nil),          // 29: orch.v1.BackupSpec
+	(*BackupKeep)(nil),          // 30: orch.v1.BackupKeep
+	(*SecretSpec)(nil),          // 31: orch.v1.SecretSpec
+	(*SecretSource)(nil),        // 32: orch.v1.SecretSource
+	(*EncryptedFile)(nil),       // 33: orch.v1.EncryptedFile
+	(*GivenSecret)(nil),         // 34: orch.v1.GivenSecret
+	(*ConfigSpec)(nil),          // 35: orch.v1.ConfigSpec
+	(*Bundle)(nil),              // 36: orch.v1.Bundle
+	(*BundleFile)(nil),          // 37: orch.v1.BundleFile
+	(*Change)(nil),              // 38: orch.v1.Change
+	(*FieldChange)(nil),         // 39: orch.v1.FieldChange
+	nil,                         // 40: orch.v1.StackSpec.LabelsEntry
+	nil,                         // 41: orch.v1.ServiceSpec.LabelsEntry
+	nil,                         // 42: orch.v1.ServiceSpec.FolderCopiesEntry
+	nil,                         // 43: orch.v1.ServiceSpec.NetworkNamesEntry
+	nil,                         // 44: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 45: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 46: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 47: orch.v1.RouteSpec.ErrorPagesEntry
+	nil,                         // 48: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 49: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 50: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 51: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 52: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 53: orch.v1.BuildSpec.ContextsEntry
+	nil,                         // 54: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 55: orch.v1.Probe.MarginsEntry
+	nil,                         // 56: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 57: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 58: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 59: google.protobuf.Duration
+	(*Compression)(nil),         // 60: orch.v1.Compression
+	(*Sticky)(nil),              // 61: orch.v1.Sticky
+	(*TaskTls)(nil),             // 62: orch.v1.TaskTls
+	(*Cors)(nil),                // 63: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 64: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 65: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
-	25, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
-	26, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
-	30, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
-	34, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
-	39, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
+	26, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
+	27, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
+	31, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
+	35, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
+	40, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	58, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
-	6,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
-	13, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
-	18, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
-	19, // 11: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
-	20, // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
-	20, // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
-	21, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
-	40, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
-	22, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	58, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	59, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	7,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
+	14, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
+	19, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
+	20, // 11: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
+	21, // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
+	21, // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
+	22, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
+	41, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
+	23, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
+	59, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
 	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
-	41, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
-	42, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
-	58, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	58, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	58, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
-	23, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	58, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	58, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	58, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	43, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	44, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	58, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	45, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	59, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	60, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
-	46, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	61, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	62, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	63, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	64, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
-	47, // 41: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	14, // 42: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	15, // 43: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	15, // 44: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	16, // 45: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	16, // 46: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	17, // 47: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	58, // 48: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	58, // 49: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	48, // 50: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	49, // 51: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	24, // 52: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	12, // 53: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	11, // 54: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	50, // 55: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	8,  // 56: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
-	10, // 57: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
-	7,  // 58: orch.v1.TaskSpec.roles:type_name -> orch.v1.Role
-	16, // 59: orch.v1.Role.check:type_name -> orch.v1.HealthCheck
-	51, // 60: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
-	9,  // 61: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	52, // 62: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
-	6,  // 63: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	58, // 64: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	58, // 65: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	58, // 66: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	58, // 67: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	53, // 68: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	58, // 69: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	58, // 70: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	58, // 71: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	58, // 72: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	58, // 73: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	58, // 74: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	58, // 75: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	58, // 76: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	58, // 77: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	58, // 78: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	58, // 79: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	54, // 80: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	55, // 81: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	56, // 82: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	57, // 83: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	28, // 84: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	15, // 85: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
-	15, // 86: orch.v1.VolumeSpec.file_versions:type_name -> orch.v1.FileRef
-	27, // 87: orch.v1.VolumeSpec.history:type_name -> orch.v1.HistorySpec
-	58, // 88: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	29, // 89: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	58, // 90: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	58, // 91: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	58, // 92: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	31, // 93: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	32, // 94: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	36, // 95: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	38, // 96: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	97, // [97:97] is the sub-list for method output_type
-	97, // [97:97] is the sub-list for method input_type
-	97, // [97:97] is the sub-list for extension type_name
-	97, // [97:97] is the sub-list for extension extendee
-	0,  // [0:97] is the sub-list for field type_name
+	42, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
+	43, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
+	59, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	59, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	59, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	24, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	59, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	59, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	59, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	44, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	45, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	59, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	46, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	60, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	61, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	47, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
+	62, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	63, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	64, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	65, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	6,  // 41: orch.v1.RouteSpec.last_good_pair:type_name -> orch.v1.CertificatePair
+	48, // 42: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	15, // 43: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	16, // 44: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	16, // 45: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	17, // 46: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	17, // 47: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	18, // 48: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	59, // 49: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	59, // 50: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	49, // 51: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	50, // 52: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	25, // 53: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	13, // 54: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	12, // 55: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	51, // 56: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	9,  // 57: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
+	11, // 58: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
+	8,  // 59: orch.v1.TaskSpec.roles:type_name -> orch.v1.Role
+	17, // 60: orch.v1.Role.check:type_name -> orch.v1.HealthCheck
+	52, // 61: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	10, // 62: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
+	53, // 63: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
+	7,  // 64: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	59, // 65: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	59, // 66: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	59, // 67: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	59, // 68: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	54, // 69: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	59, // 70: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	59, // 71: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	59, // 72: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	59, // 73: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	59, // 74: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	59, // 75: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	59, // 76: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	59, // 77: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	59, // 78: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	59, // 79: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	59, // 80: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	55, // 81: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	56, // 82: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	57, // 83: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	58, // 84: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	29, // 85: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	16, // 86: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
+	16, // 87: orch.v1.VolumeSpec.file_versions:type_name -> orch.v1.FileRef
+	28, // 88: orch.v1.VolumeSpec.history:type_name -> orch.v1.HistorySpec
+	59, // 89: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	30, // 90: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	59, // 91: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	59, // 92: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	59, // 93: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	32, // 94: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	33, // 95: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	37, // 96: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	39, // 97: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	98, // [98:98] is the sub-list for method output_type
+	98, // [98:98] is the sub-list for method input_type
+	98, // [98:98] is the sub-list for extension type_name
+	98, // [98:98] is the sub-list for extension extendee
+	0,  // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -5230,16 +5328,16 @@ func file_engine_api_spec_proto_init() {
 	}
 	file_engine_api_route_proto_init()
 	file_engine_api_since_proto_init()
-	file_engine_api_spec_proto_msgTypes[15].OneofWrappers = []any{}
-	file_engine_api_spec_proto_msgTypes[23].OneofWrappers = []any{}
-	file_engine_api_spec_proto_msgTypes[34].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[16].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[24].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
