@@ -126,6 +126,11 @@ var routeFunc = &Func{
 			Doc: "Compress text responses with zstd or gzip. To change the defaults, pass compress()."},
 		{Name: "sticky", Kind: switchKind("sticky"), Default: "False",
 			Doc: "Keep each client on one task with a cookie. To configure the cookie, pass sticky()."},
+		{Name: "assets", Kind: textKind, Default: "None",
+			Doc: `Path of the files whose names change with each version, such as "/assets/", as clients ask for it. ` +
+				"During an update, a GET or HEAD below it that one version answers with 404 is tried on the other. " +
+				"The last old task keeps running for this for 10s after its last page, or for `drain` if that is " +
+				"shorter."},
 		{Name: "task_tls", Kind: switchKind("task_tls"), Default: "False",
 			Doc: "Connect to tasks over HTTPS. True verifies their certificates for the route's hostname with the " +
 				"CAs that each node trusts. For another name or CA, pass task_tls()."},
@@ -151,6 +156,7 @@ var routeFunc = &Func{
 		"client_auth":     "give the CAs of the clients' certificates: client_ca = secret(...)",
 		"mtls":            "give the CAs of the clients' certificates: client_ca = secret(...)",
 		"accesslog":       "it is called access_log here",
+		"asset_path":      "it is called assets here",
 		"log":             "access_log = True logs the requests",
 	},
 	Example: `route("shop.example.com", redirect_from = ["www.shop.example.com"])`,
@@ -169,6 +175,7 @@ var routeFunc = &Func{
 		route := &routeValue{spec: r}
 		c.setRouteSecurity(route)
 		c.setRouteTransfer(route)
+		c.setRouteAssets(r)
 		r.TakeOver = c.str("take_over")
 		if r.TakeOver != "" && !spec.IsName(r.TakeOver) {
 			c.errorf("take_over", "take_over must be the name of a stack, not %q", r.TakeOver)
@@ -226,6 +233,17 @@ func (c *call) normalizeRoutePath(r *api.RouteSpec) {
 		return
 	}
 	r.Path = clean
+}
+
+// setRouteAssets checks a route's path for assets, and sets it without a slash at its end.
+func (c *call) setRouteAssets(r *api.RouteSpec) {
+	r.Assets = c.str("assets")
+	if r.Assets != "/" {
+		r.Assets = strings.TrimSuffix(r.Assets, "/")
+	}
+	if problem := spec.AssetsProblem(r); problem != "" {
+		c.errorf("assets", "%s", problem)
+	}
 }
 
 // routeValue is what a route() returns; its service completes it.

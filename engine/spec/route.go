@@ -145,6 +145,9 @@ func (v *validator) checkRoute(s *api.ServiceSpec, r *api.RouteSpec, origin stri
 		v.problem(origin, "service %q: route %q targets port %d, which is not among its ports", s.Name, r.Host, r.Port)
 	}
 	v.checkErrorPages(s, r, origin)
+	if problem := AssetsProblem(r); problem != "" {
+		v.problem(origin, "service %q: route %q: %s", s.Name, r.Host, problem)
+	}
 	for _, pattern := range r.ShareWith {
 		if !IsStackPattern(pattern) {
 			v.problem(origin, `service %q: route %q: share_with takes names of stacks or patterns such as "shop-*", `+

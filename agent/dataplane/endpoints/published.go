@@ -158,6 +158,21 @@ func (t *table) targets(
 	return all
 }
 
+// drainingTargets is like targets, for the endpoints that have left the rotation and still run.
+func (t *table) drainingTargets(
+	endpoints []*api.Endpoint, p *api.PortSpec, node string, local map[string]Local,
+) (all []*api.Target) {
+	for _, e := range endpoints {
+		if !e.Draining {
+			continue
+		}
+		if target := t.target(e, p, node, local); target != nil {
+			all = append(all, target)
+		}
+	}
+	return all
+}
+
 // target returns the target of a port at an endpoint, or nil if its address isn't known.
 func (t *table) target(e *api.Endpoint, p *api.PortSpec, node string, local map[string]Local) *api.Target {
 	service := t.services[e.ServiceId]

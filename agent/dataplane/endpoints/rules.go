@@ -27,6 +27,9 @@ func (t *table) httpRoutes(
 		for _, r := range s.Routes {
 			targets := t.targets(byService[id], &api.PortSpec{Target: r.Port}, node, local)
 			for _, row := range t.routesOf(s, r, targets) {
+				if row.Rule.Assets != "" {
+					row.DrainingTargets = t.drainingTargets(byService[id], &api.PortSpec{Target: r.Port}, node, local)
+				}
 				row.AuthTargets = t.authTargets(row.Rule, byService, node, local)
 				row.Autoscaled = autoscaled(s)
 				row.AuthAutoscaled = autoscaled(t.services[row.Rule.ForwardAuth.GetService()])
@@ -131,6 +134,7 @@ func (t *table) ruleOf(s *api.EndpointService, r *api.RouteSpec) *api.Rule {
 	}
 	rule.Compress = r.Compress
 	rule.Sticky = r.Sticky
+	rule.Assets = r.Assets
 	rule.TaskTls = r.TaskTls
 	rule.TaskCas = pemBlocks(s.Secrets[r.TaskTls.GetCa()])
 	return rule

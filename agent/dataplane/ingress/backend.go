@@ -57,10 +57,13 @@ type backend struct {
 	forRole  atomic.Bool              // the port has a role, see role.go
 	gauges   *gauges                  // of the publisher
 
+	vainSearches vainSearches // for assets
+
 	mu                sync.Mutex
 	service           string
 	wokeAt            time.Time // when a service with autoscale got its first target
 	targets           []*api.Target
+	assetTargets      []*api.Target     // the targets and the draining tasks; nil unless the rule has assets
 	counts            map[string]int    // connections, or requests, by task
 	tenures           map[string]tenure // by task
 	rotation          *rotation         // is replaced when the targets or their shares change
@@ -92,6 +95,7 @@ func (b *backend) set(r *api.Route) {
 	}
 	b.setTenures(r)
 	b.setTargets(r.Targets)
+	b.assetTargets = assetTargetsOf(r)
 }
 
 // sendsAddress reports whether tasks get the client's address by the PROXY protocol.
@@ -161,6 +165,7 @@ func (b *backend) unpublish() {
 	b.isUnpublished = true
 	b.setTenures(nil)
 	b.setTargets(nil)
+	b.assetTargets = nil
 	b.wakeWaiters() // even if there were no targets to remove
 }
 

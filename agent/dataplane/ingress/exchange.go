@@ -27,6 +27,9 @@ func (x *exchange) serve(ctx context.Context) (reusable bool) {
 	x.account = account{}
 	target, err := x.backend.forward(ctx, x, &x.account)
 	x.visit.dequeue()
+	if err == nil && x.asset.withholds(x.response.status) {
+		target, err = x.searchAsset(ctx, target)
+	}
 	if err == nil {
 		err = x.respond(target)
 	}
@@ -148,8 +151,13 @@ func (x *exchange) readResponseHeads(u *upstream) *failure {
 			x.forwardInformational(u, len(b))
 			continue
 		}
+		if x.asset.withholds(r.status) {
+			return nil // the head stays in the buffer until searchAsset has chosen a response
+		}
 		x.record.noteResponse(r.status, u.task)
-		x.backend.stick(x, &r.headers, u.task, x.from.scheme)
+		if x.asset.stage != foundElsewhere { // an asset must not move its client to another version
+			x.backend.stick(x, &r.headers, u.task, x.from.scheme)
+		}
 		if x.reportsOutcome() {
 			r.lines = append(r.lines, []byte(outcomeField+": task "+u.task))
 		}

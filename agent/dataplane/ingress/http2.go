@@ -141,6 +141,9 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 		http2: two, request: r, backend: to.backend, responseTimer: to.responseTimer, attemptTimeout: to.attemptTimeout,
 	}
 	target, err := c.backend.forward(r.Context(), c, &c.account)
+	if err == nil && to.asset.withholds(c.response.StatusCode) {
+		target, err = c.backend.searchAsset(r.Context(), c, &to.asset, target, &c.account)
+	}
 	if errors.Is(err, errOnlyHTTP1) {
 		return two.translate(r, to)
 	}
@@ -148,7 +151,9 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	to.record.noteTask(target.TaskId)
-	c.backend.stick(c, c.response.Header, target.TaskId, to.from.scheme)
+	if to.asset.stage != foundElsewhere { // an asset must not move its client to another version
+		c.backend.stick(c, c.response.Header, target.TaskId, to.from.scheme)
+	}
 	c.response.Body = &responseBody{ReadCloser: c.response.Body, call: c, target: target}
 	return c.response, nil
 }
@@ -157,6 +162,7 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 // because each of the translator's connections leads to one backend.
 func (two *http2) translate(r *http.Request, to *route) (*http.Response, error) {
 	r.Header.Set(schemeField, to.from.scheme)
+	to.asset.setAssetField(r.Header)
 	response, err := two.translator.RoundTrip(withHost(r, r.Context(), to.backend.name))
 	if err != nil {
 		return nil, err

@@ -20,6 +20,9 @@ func (x *exchange) duplicate(size int) *duplicate {
 	if x.copy != nil {
 		return nil // this is a retry, and an earlier attempt has made the copy
 	}
+	if x.asset.stage == searching {
+		return nil // the request has had its chance to be copied
+	}
 	if x.backend.mirrorShare.Load() == nil || x.request.upgrades { // what follows an upgrade can't be mirrored
 		return nil
 	}

@@ -16,6 +16,9 @@ func (c *call) startCopy(r *http.Request) *http.Request {
 	if isRetry || c.backend.mirrorShare.Load() == nil {
 		return r
 	}
+	if routeOf(r.Context()).asset.stage == searching {
+		return r // the request has had its chance to be copied
+	}
 	c.copy = c.translator.http1.mirror.take(c.backend, r.Method)
 	if c.copy == nil || !c.copy.fits(r.ContentLength) {
 		return r

@@ -51,6 +51,7 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 		return to, refused
 	}
 	if to.rule != nil {
+		to.asset = to.assetRequestOf(q)
 		target, ok := to.rule.Strip(q.target)
 		if !ok {
 			return to, errPath

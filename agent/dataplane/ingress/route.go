@@ -35,6 +35,7 @@ type route struct {
 	// as the service may have to wake first.
 	attemptTimeout time.Duration
 	visit          visit
+	asset          assetRequest
 	// record is for the access log. A request that a rule refuses has one, too.
 	record *record
 
@@ -112,6 +113,7 @@ func (x *exchange) choose(ctx context.Context) *refusal {
 	if x.fixed != nil { // the request is from the translator, and the HTTP/2 side has applied its rule
 		x.route = route{backend: x.fixed, from: client{scheme: q.Get(schemeField)}}
 		q.Del(schemeField)
+		x.asset = q.takeAssetField()
 		x.limits = x.fixed.translatedLimits()
 		return nil
 	}

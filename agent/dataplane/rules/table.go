@@ -229,5 +229,18 @@ func (r *Rule) Strip(target []byte) (stripped []byte, ok bool) {
 	return rest, true
 }
 
+// IsAsset reports whether a request's target is below the rule's path for assets.
+func (r *Rule) IsAsset(target []byte) bool {
+	if r.Assets == "" {
+		return false
+	}
+	where, folder := clean(target), strings.TrimSuffix(r.Assets, "/")
+	n := len(folder)
+	if len(where) < n || string(where[:n]) != folder {
+		return false
+	}
+	return len(where) == n || where[n] == '/'
+}
+
 // stripsPath reports whether the rule removes anything from the paths that tasks get.
 func (r *Rule) stripsPath() bool { return r.StripPath && r.path != "" }

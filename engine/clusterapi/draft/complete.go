@@ -168,6 +168,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 	}
 	d.warn(exposureHints(old, stack)...)
 	d.warn(cookieWarnings(v, stack)...)
+	d.warn(assetsWarnings(v, stack)...)
 	d.warn(authLoopWarnings(v, stack)...)
 	d.warn(rolePortWarnings(v, stack)...)
 	return nil

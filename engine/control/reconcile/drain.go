@@ -37,7 +37,9 @@ func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 		return
 	}
 	inFlight := s.followed.InFlight[t.Id]
-	endsEarly := inFlight == 0 && !usesFullPeriod
+	graceEnd := s.assetsGraceEnd(t)
+	keepsAssets := s.now.Before(graceEnd)
+	endsEarly := inFlight == 0 && !usesFullPeriod && !keepsAssets
 	hasDrained := s.isAppliedEverywhere(t) && (isPeriodOver || endsEarly)
 
 	// A node that never applies the change must not keep the task for ever.
@@ -49,6 +51,9 @@ func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 		return
 	}
 	s.AwaitsNodes = true // plan again when the nodes report progress
+	if keepsAssets {
+		s.wakeAt(graceEnd)
+	}
 	if isPeriodOver {
 		s.wakeAt(deadline)
 	} else {

@@ -40,10 +40,11 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"RouteSpec": {
 		examined: "forward_auth",
 		// CheckLimits and the owners of host names; access.MayPropose; they name secrets of the stack.
-		elsewhere: "host redirect_from share_with take_over certificate key auth client_ca",
+		elsewhere: "host redirect_from share_with take_over certificate key auth client_ca last_good_pair",
 		harmless: "path strip_path port tls plain hsts headers request_headers allow max_body timeout digests " +
-			"access_log compress sticky error_pages task_tls cors rate_limit prefix",
+			"access_log compress sticky error_pages task_tls cors rate_limit prefix assets",
 	},
+	"CertificatePair": {elsewhere: "certificate certificate_digest key key_digest"}, // every draft sets it anew
 	"ForwardAuth": {examined: "service url", harmless: "port path copy_headers timeout"},
 	"Compression": {harmless: "encodings types min_size"},
 	"Sticky":      {harmless: "cookie max_age same_site"},

@@ -1,0 +1,33 @@
+package reconcile
+
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// assetsGraceEnd returns until when a draining task has to run for the assets of its version, or the zero time. It may
+// have just served a page, whose script no task in rotation has.
+func (s *service) assetsGraceEnd(t *api.Task) time.Time {
+	if !spec.HasAssets(s.svc.Spec) {
+		return time.Time{}
+	}
+	hasSuccessor := false
+	for _, other := range s.view.TasksOf(s.svc.Id) {
+		if state.RotationOf(other) != state.In {
+			continue
+		}
+		if other.Version == t.Version {
+			return time.Time{} // that one has the same files
+		}
+		hasSuccessor = true
+	}
+	// Nodes only ask a draining task after another version has responded. And if the successor waits for this task to
+	// stop, the service would be down for longer.
+	if !hasSuccessor {
+		return time.Time{}
+	}
+	return t.StopSince.AsTime().Add(spec.AssetsGrace)
+}
