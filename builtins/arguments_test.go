@@ -37,7 +37,7 @@ var full = map[string]string{
     compress = compress(types = ["text/*"]), sticky = True, task_tls = task_tls(server_name = "web"),
     redirect_from = ["b.example.com"], headers = {"A": "b"}, allow = ["10.0.0.0/8"], max_body = "1Mi", timeout = "1m",
     error_pages = {503: config("down", content = "x")},
-    access_log = "10%")`,
+    assets = "/x/assets/", access_log = "10%")`,
 	"compress": `compress(encodings = ["gzip"], types = ["text/*"], min_size = "2Ki")`,
 	"sticky":   `sticky(cookie = "c", max_age = "1h", same_site = "none")`,
 	"task_tls": `task_tls(server_name = "web", ca = secret("ca", external = True))`,

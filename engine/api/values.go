@@ -94,6 +94,15 @@ const (
 	ChallengeDNS  = "dns-01"
 )
 
+// Values of OwnCertificateProblem.Kind.
+const (
+	OwnCertificateUnusable   = "unusable"
+	OwnCertificateOtherNames = "other_names"
+	OwnCertificatePremature  = "premature"
+	OwnCertificateExpiring   = "expiring"
+	OwnCertificateExpired    = "expired"
+)
+
 // States of a host name's certificate. One that can't be renewed is failing, and still served.
 const (
 	CertificateValid   = "valid"

@@ -11,6 +11,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/certs"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -29,7 +30,26 @@ func (s *Server) ListRoutes(
 			r.Problem = strings.TrimPrefix(r.Problem+"; "+problem, "; ")
 		}
 	}
+	addOwnCertificates(v, all, drafts.Key.Open)
 	return connect.NewResponse(&api.ListRoutesResponse{Routes: all}), nil
+}
+
+// addOwnCertificates adds the states of the certificates that routes have in secrets.
+func addOwnCertificates(v state.View, all []*api.RouteStatus, open func(id string, sealed []byte) ([]byte, error)) {
+	byStack := map[string][]*api.RouteStatus{}
+	for _, r := range all {
+		if r.Spec.Tls == api.TLSSecret {
+			stack, _ := spec.SplitServiceID(r.Service)
+			byStack[stack] = append(byStack[stack], r)
+		}
+	}
+	for stack, routes := range byStack {
+		own := &certs.Own{View: v, Stack: stack, Open: open}
+		declared := draft.Running(v, stack).GetSecrets()
+		for _, r := range routes {
+			r.OwnCertificate = own.Status(r.Spec, r.Host, declared, time.Now())
+		}
+	}
 }
 
 // routeStatuses returns a status for each host name of each route, sorted by host name and path.

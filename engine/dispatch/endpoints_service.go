@@ -38,6 +38,7 @@ func (b builder) service(svc *api.Service) *api.EndpointService {
 		s.Asleep = state.IsAsleep(svc) && !s.Idle // no request wakes an idle service, as in a stopped stack
 		s.Ignore = auto.Ignore
 	}
+	b.addOwnCertificates(s, svc.Stack)
 	// Routes name secrets and configs, such as a list of users, by their digests. Nodes need the contents.
 	for _, route := range s.Routes {
 		for key, digest := range route.Digests {

@@ -77,12 +77,27 @@ func (v View) addUsedSecrets(stack string, used map[secretUse]bool) {
 		for _, s := range r.Spec.GetSecrets() {
 			used[secretUse{s.Name, s.Digest}] = true
 		}
+		for _, svc := range r.Spec.GetServices() {
+			addLastGoodPairs(svc, used)
+		}
 	}
 	for _, svc := range v.ServicesOf(stack) {
+		addLastGoodPairs(svc.Spec, used)
 		for _, version := range v.versionsOf(svc.Id) {
 			for _, ref := range version.Task.GetSecrets() {
 				used[secretUse{ref.Name, ref.Digest}] = true
 			}
+		}
+	}
+}
+
+// addLastGoodPairs adds the values that routes serve in place of an unusable pair. The release that declared them may
+// be long gone.
+func addLastGoodPairs(s *api.ServiceSpec, used map[secretUse]bool) {
+	for _, r := range s.GetRoutes() {
+		if pair := r.LastGoodPair; pair != nil {
+			used[secretUse{pair.Certificate, pair.CertificateDigest}] = true
+			used[secretUse{pair.Key, pair.KeyDigest}] = true
 		}
 	}
 }
@@ -152,6 +167,10 @@ func digestsInSpec(s *api.ServiceSpec) map[string]bool {
 	for _, r := range s.GetRoutes() {
 		for _, digest := range r.Digests {
 			digests[digest] = true
+		}
+		if pair := r.LastGoodPair; pair != nil {
+			digests[pair.CertificateDigest] = true
+			digests[pair.KeyDigest] = true
 		}
 	}
 	return digests

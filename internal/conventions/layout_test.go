@@ -182,6 +182,7 @@ var may = map[string][]string{
 	"engine/dispatch": {
 		"engine/api", "engine/api/apiconnect", "engine/state", "engine/security/ca", "engine/api/packed", "engine/spec",
 		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale", "engine/security/access",
+		"engine/certs", // which pair a route with its own certificate serves
 	},
 	"engine/dispatch/tunnel": {"engine/api", "engine/api/apiconnect"},
 
@@ -270,6 +271,7 @@ var may = map[string][]string{
 		"engine/advice",
 	},
 	"engine/clusterapi/draft": {
+		"engine/certs",                      // whether a route's own certificate is usable
 		"engine/control", "engine/schedule", // whether sleeping services can still wake
 		"engine/control/reconcile", // on which nodes a global service runs
 		"engine/control/status",    // a plan words what is held back from a folder as the status will

@@ -137,7 +137,7 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 		}
 		resetToDeclared(svc.Task, programs[i].Task)
 		for _, r := range svc.Routes {
-			r.Digests = nil
+			r.Digests, r.LastGoodPair = nil, nil
 		}
 	}
 	return s

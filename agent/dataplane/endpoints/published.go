@@ -27,7 +27,8 @@ func (t *table) allCertificates() (all []*api.NameCertificate) {
 	certificates := maps.Clone(t.certificates)
 	for _, ofService := range t.secrets {
 		for _, c := range ofService {
-			if certificates[c.Name] == nil {
+			// Of several routes for the name, one without a usable pair must not hide the others.
+			if t.certificates[c.Name] == nil && len(certificates[c.Name].GetChain()) == 0 {
 				certificates[c.Name] = c
 			}
 		}

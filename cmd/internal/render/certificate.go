@@ -19,7 +19,7 @@ func Certificate(r *api.RouteStatus) string {
 		case api.TLSPassthrough:
 			return "passed through: the tasks have their own"
 		default:
-			return "from secret " + r.Spec.GetCertificate()
+			return ownCertificate(r)
 		}
 	}
 	text := c.State
@@ -37,6 +37,15 @@ func Certificate(r *api.RouteStatus) string {
 	}
 	if c.RetryAt != nil {
 		text += "; next attempt in " + span.Format(max(time.Until(c.RetryAt.AsTime()), 0).Round(time.Second))
+	}
+	return text
+}
+
+// ownCertificate returns the source of a certificate from secrets, and what is wrong with it.
+func ownCertificate(r *api.RouteStatus) string {
+	text := "from secret " + r.Spec.GetCertificate()
+	for _, p := range r.OwnCertificate.GetProblems() {
+		text += "; " + p.Text
 	}
 	return text
 }

@@ -78,6 +78,8 @@ func (s *clusterState) routeState(r *api.RouteStatus) cell {
 		return cell{State: badge{"waiting", busy}}
 	case c != nil && !c.ExpiresAt.AsTime().After(s.at): // it has expired, or was never issued
 		return cell{State: badge{"no certificate", bad}}
+	case r.OwnCertificate != nil && !r.OwnCertificate.ExpiresAt.AsTime().After(s.at): // it has expired, or is unusable
+		return cell{State: badge{"no certificate", bad}}
 	case r.HandOver != "" && !s.stack(stack).GetStopped():
 		return cell{State: badge{"handing over", busy}}
 	case r.Redirect != "":

@@ -54,6 +54,7 @@ the cluster updates them one after the other, even if this command exits;
 					return nil
 				}
 				if len(plan.Releases) > 1 {
+					printRotationWarnings(cmd, plan) // the steps that are followed have none
 					return rotateInSeveral(cmd, client, request, timeout)
 				}
 				return rotateInOne(cmd, client, request, plan, timeout)
@@ -90,6 +91,7 @@ func printRotation(cmd *cobra.Command, name string, plan *api.RotateSecretRespon
 			render.PrintChanges(out, r.Changes)
 		}
 	}
+	printRotationWarnings(cmd, plan)
 	switch {
 	case changes == 0 && plan.Digest == plan.Replaced:
 		fmt.Fprintf(out, "Secret %s already has this value.\n", name)
@@ -97,6 +99,14 @@ func printRotation(cmd *cobra.Command, name string, plan *api.RotateSecretRespon
 		fmt.Fprintf(out, "No service uses secret %s.\n", name)
 	}
 	fmt.Fprintln(out, "Nothing was changed (--dry-run).")
+}
+
+func printRotationWarnings(cmd *cobra.Command, plan *api.RotateSecretResponse) {
+	for _, r := range plan.Releases {
+		for _, warning := range r.Warnings {
+			fmt.Fprintln(cmd.OutOrStdout(), warning)
+		}
+	}
 }
 
 // rotateInSeveral has the cluster rotate a secret through its stacks, and follows that.

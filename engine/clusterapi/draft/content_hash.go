@@ -44,7 +44,7 @@ func declaredHash(s *api.StackSpec) string {
 			ref.Digest = ""
 		}
 		for _, r := range svc.Routes {
-			r.Digests = nil
+			r.Digests, r.LastGoodPair = nil, nil
 		}
 	}
 	return spec.Hash(s)

@@ -20,6 +20,7 @@ package draft
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -146,10 +147,12 @@ func (d *Draft) differsFromSavedPlan() bool {
 }
 
 // Hash returns a hash of a draft's spec, by which a deployment is compared with its plan. It leaves out the digests of
-// all new values of secrets, because a generated one differs from one draft to the next.
+// all new values of secrets, because a generated one differs from one draft to the next. It also leaves out the last
+// good pairs of routes, which a blind plan can't know.
 func (d *Draft) Hash() string {
 	s := d.Release.Spec
-	if len(d.newSecrets) == 0 {
+	hasLastGoodPair := slices.ContainsFunc(routesOf(s), func(r *api.RouteSpec) bool { return r.LastGoodPair != nil })
+	if len(d.newSecrets) == 0 && !hasLastGoodPair {
 		return spec.Hash(s)
 	}
 	s = proto.CloneOf(s)
@@ -170,6 +173,7 @@ func (d *Draft) Hash() string {
 		}
 		for _, r := range svc.Routes {
 			maps.DeleteFunc(r.Digests, func(name, _ string) bool { return isNew[name] })
+			r.LastGoodPair = nil
 		}
 	}
 	return spec.Hash(s)

@@ -1,8 +1,6 @@
 package event
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +10,7 @@ import (
 
 	"orch/engine/advice"
 	"orch/engine/api"
+	"orch/engine/certs"
 	"orch/engine/state"
 	"orch/engine/volume"
 	"orch/engine/volume/drain"
@@ -28,12 +27,8 @@ type Warnings struct {
 	judgedWakes  map[string]time.Time  // the last wake that has succeeded or was reported, by service
 }
 
-const (
-	// remindAfter is the time after which a risk that lasts is reported again.
-	remindAfter = 24 * time.Hour
-	// ownCertificateNotice is how long before its end a certificate is reported that the cluster can't renew.
-	ownCertificateNotice = 14 * 24 * time.Hour
-)
+// remindAfter is the time after which a risk that lasts is reported again.
+const remindAfter = 24 * time.Hour
 
 // Next returns the risks that are new since the last call, or have lasted for a day.
 func (w *Warnings) Next(v state.View, now time.Time) []*api.Event {
@@ -139,10 +134,11 @@ func unrenewedCertificates(v state.View, now time.Time) (all []*api.Event) {
 // ownCertificates reports the certificates that routes have in secrets, if they expire soon.
 func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Event) {
 	for _, svc := range v.RoutedServices() {
+		own := &certs.Own{View: v, Stack: svc.Stack, Open: w.Open}
 		for _, r := range svc.Spec.GetRoutes() {
-			end := w.ownCertificateExpiry(v, svc.Stack, r)
-			if !end.IsZero() && end.Sub(now) < ownCertificateNotice {
-				e := expiring(r.Host, end, fmt.Sprintf("give secret %q a new one", r.Certificate))
+			pair, _ := own.Served(r)
+			if pair != nil && pair.Leaf.NotAfter.Sub(now) < certs.OwnNotice {
+				e := expiring(r.Host, pair.Leaf.NotAfter, ownRenewalAdvice(r))
 				e.Stack = svc.Stack
 				all = append(all, e)
 			}
@@ -151,21 +147,11 @@ func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Even
 	return all
 }
 
-// ownCertificateExpiry returns when a route's own certificate expires, or zero if it has no valid one.
-func (w *Warnings) ownCertificateExpiry(v state.View, stack string, r *api.RouteSpec) time.Time {
-	// The secret is the stack's or the cluster's, and the digest says which of its values the route uses.
-	for _, s := range slices.Concat(v.SecretValues(stack, r.Certificate), v.SecretValues("", r.Certificate)) {
-		if s.Digest != r.Digests[r.Certificate] {
-			continue
-		}
-		text, _ := w.Open(state.SecretID(s.Stack, s.Name), s.Sealed) // the dispatcher logs such errors
-		if block, _ := pem.Decode(text); block != nil {
-			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-				return c.NotAfter
-			}
-		}
+func ownRenewalAdvice(r *api.RouteSpec) string {
+	if r.LastGoodPair != nil {
+		return "`orch route ls` shows why its replacement isn't served"
 	}
-	return time.Time{}
+	return fmt.Sprintf("give secret %q a new one", r.Certificate)
 }
 
 func expiring(name string, end time.Time, advice string) *api.Event {

@@ -4,7 +4,6 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/certs"
 	"orch/engine/monitor/event"
 	"orch/engine/simulate"
 )
@@ -50,14 +50,17 @@ func TestWarnings(t *testing.T) {
 	own := &x509.Certificate{NotAfter: w.Now.Add(100 * day)}
 	der, err := x509.CreateCertificate(rand.Reader, own, own, public, private)
 	require.NoError(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	require.NoError(t, err)
+	chainFile, keyFile := (&certs.Pair{Chain: [][]byte{der}, Key: key}).Files()
 	web := &api.ServiceSpec{Name: "web", Task: &api.TaskSpec{}, Routes: []*api.RouteSpec{
-		{Host: "own.test", Certificate: "cert", Digests: map[string]string{"cert": "1"}},
+		{Host: "own.test", Tls: api.TLSSecret, Certificate: "cert", Key: "cert", Digests: map[string]string{"cert": "1"}},
 	}}
 	_, err = w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
 		Release:  &api.Release{Stack: "s", Spec: &api.StackSpec{Name: "s", Services: []*api.ServiceSpec{web}}},
 		Versions: map[string]string{"web": "v"},
 		Secrets: []*api.SecretValue{
-			{Name: "cert", Digest: "1", Sealed: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})},
+			{Name: "cert", Digest: "1", Sealed: append(keyFile, chainFile...)},
 		},
 	}}})
 	require.NoError(t, err)

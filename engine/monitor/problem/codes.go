@@ -60,6 +60,12 @@ const (
 	CodeDataKept         Code = status.CodeDataKept
 	CodeImageFilesHidden Code = status.CodeImageFilesHidden
 
+	// These are about a route's own certificate.
+	CodeCertificateUnusable  Code = "certificate_unusable"
+	CodeCertificateWrongName Code = "certificate_wrong_name"
+	CodeCertificateExpiring  Code = "certificate_expiring"
+	CodeCertificateNotValid  Code = "certificate_not_valid"
+
 	CodeVolumeUnusable    Code = "volume_unusable"
 	CodeVolumeOrphaned    Code = "volume_orphaned"
 	CodeOperationWaiting  Code = "operation_waiting"

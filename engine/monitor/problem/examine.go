@@ -32,6 +32,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	}
 	ev.examineForwardAuth(add)
 	ev.examineCertificates(add)
+	ev.examineOwnCertificates(add)
 	ev.examineWebhooks(add)
 	all = slices.Insert(all, endOfNodes, ev.stoppedNodes(all)...)
 	ev.markAcknowledged(all)

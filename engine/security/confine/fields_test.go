@@ -45,12 +45,12 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 			"access_log compress sticky error_pages task_tls cors rate_limit prefix assets",
 	},
 	"CertificatePair": {elsewhere: "certificate certificate_digest key key_digest"}, // every draft sets it anew
-	"ForwardAuth": {examined: "service url", harmless: "port path copy_headers timeout"},
-	"Compression": {harmless: "encodings types min_size"},
-	"Sticky":      {harmless: "cookie max_age same_site"},
-	"TaskTls":     {elsewhere: "ca", harmless: "server_name insecure"}, // it names a secret of the stack
-	"Cors":        {harmless: "origins methods headers expose credentials max_age"},
-	"RateLimit":   {harmless: "requests per burst"},
+	"ForwardAuth":     {examined: "service url", harmless: "port path copy_headers timeout"},
+	"Compression":     {harmless: "encodings types min_size"},
+	"Sticky":          {harmless: "cookie max_age same_site"},
+	"TaskTls":         {elsewhere: "ca", harmless: "server_name insecure"}, // it names a secret of the stack
+	"Cors":            {harmless: "origins methods headers expose credentials max_age"},
+	"RateLimit":       {harmless: "requests per burst"},
 	"TaskSpec": {
 		examined: "runtime env networks mounts secrets configs cap_add devices gpus privileged sysctls ulimits " +
 			"security_opt log host_ports sidecars pid ipc dns image pull build",

@@ -45,7 +45,7 @@
 //	nothing lost: a task stops once its successor is in rotation on every node, no node sends
 //	it new connections, and nothing is in flight to it or its drain timeout has expired:
 //	    handover_waits_for_every_node drain_waits_for_what_is_in_flight drain_of_what_has_no_ports
-//	    scale_down_finishes_requests scale_down_yields scale_down_yields_to_a_wake
+//	    scale_down_finishes_requests scale_down_yields scale_down_yields_to_a_wake drain_keeps_assets
 //	the time for readiness begins when the old task has stopped, or should have:
 //	    long_stop long_stop_never_ends long_stop_holds_a_surge
 //	failed update: pause, continue, rollback, ratio, monitor:

@@ -185,6 +185,8 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 		if v != "none" {
 			svc.Routes = []*api.RouteSpec{{Host: a.Vals[0], RedirectFrom: a.Vals[1:], Path: "/", Port: 80, Tls: "off"}}
 		}
+	case "assets":
+		svc.Routes[0].Assets = v
 	case "take-over":
 		svc.Routes[0].TakeOver = v
 	case "tls":
