@@ -117,6 +117,9 @@ func (o *Own) replaceAdvice(r *api.RouteSpec, declared []*api.SecretSpec, name, 
 	if secret.GetSource() != nil { // the next deployment would undo a rotation
 		return fmt.Sprintf("put %s where secret %q is read from, and deploy the stack again", what, name)
 	}
-	id := state.SecretID(o.value(name, r.Digests[name]).GetStack(), name)
+	id := name
+	if owner := o.value(name, r.Digests[name]).GetStack(); owner != "" {
+		id = state.SecretID(owner, name)
+	}
 	return fmt.Sprintf("run `orch secret rotate %s --from FILE` with %s", id, what)
 }

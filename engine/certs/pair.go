@@ -73,7 +73,7 @@ func (p *Pair) Covers(name string) bool {
 }
 
 func pemBlocks(file []byte) (all []*pem.Block) {
-	file = bytes.TrimPrefix(file, []byte("\uFEFF")) // editors on Windows add this mark, which would hide the first block
+	file = bytes.TrimPrefix(file, []byte("\uFEFF")) // a byte order mark would hide the first block
 	for {
 		var block *pem.Block
 		block, file = pem.Decode(file)

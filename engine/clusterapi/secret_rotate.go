@@ -162,6 +162,7 @@ func (s *Server) rotateIn(
 	if dryRun {
 		out := previewOf(d)
 		out.Stopped = d.KeepStopped
+		out.Warnings = d.Warnings
 		return out, nil
 	}
 	// The stack has the value already. Nothing is committed even if its newest release has failed, because trying that

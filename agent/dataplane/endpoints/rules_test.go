@@ -147,3 +147,26 @@ func TestCertificatesInSecrets(t *testing.T) {
 		}
 	}
 }
+
+// Only a route with assets gets the draining tasks, including those of other nodes.
+func TestDrainingTargetsForAssets(t *testing.T) {
+	for assets, want := range map[string]string{"": "", "/assets": "2 on , 3 on other, "} {
+		var tab table
+		tab.follow(&api.Endpoints{
+			Full: true, Routing: &api.EndpointRouting{HttpPort: 80, HttpsPort: 443},
+			Nodes:     []*api.EndpointNode{{Id: "n", Relay: "n:1"}, {Id: "other", Relay: "other:1"}},
+			Endpoints: []*api.Endpoint{web("1", "n", false), web("2", "n", true), web("3", "other", true)},
+			Services: []*api.EndpointService{{
+				Id: "s/web", Ports: []*api.PortSpec{{Target: 80}},
+				Routes: []*api.RouteSpec{{Host: "a.test", Path: "/", Port: 80, Tls: "off", Assets: assets}},
+			}},
+		})
+		got := ""
+		for _, target := range tab.routes("n", nil)[0].DrainingTargets {
+			got += target.TaskId + " on " + target.Node + ", "
+		}
+		if got != want {
+			t.Errorf("with assets %q: got %q, want %q", assets, got, want)
+		}
+	}
+}

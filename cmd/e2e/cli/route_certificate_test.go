@@ -79,9 +79,9 @@ func TestRenewalOfAnOwnCertificate(t *testing.T) {
 	e2e.Says(t, c.Orch("route", "ls"), keeps)
 	e2e.Says(t, c.Orch("deploy", "shop.star"), "is unchanged")
 	doctor.Finds(keeps)
-	c.Orch("secret", "ls")
 	c.Orch("down") // neither the engine nor the proxy remembers anything
 	c.Start()
+	c.Orch("stack", "start", "shop")
 	awaitServed(first)
 	require.NotContains(t, c.Orch("secret", "rotate", "a.key", "--from", "2.key"), "warning")
 	awaitServed(second)

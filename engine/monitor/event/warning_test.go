@@ -53,9 +53,9 @@ func TestWarnings(t *testing.T) {
 	key, err := x509.MarshalPKCS8PrivateKey(private)
 	require.NoError(t, err)
 	chainFile, keyFile := (&certs.Pair{Chain: [][]byte{der}, Key: key}).Files()
-	web := &api.ServiceSpec{Name: "web", Task: &api.TaskSpec{}, Routes: []*api.RouteSpec{
-		{Host: "own.test", Tls: api.TLSSecret, Certificate: "cert", Key: "cert", Digests: map[string]string{"cert": "1"}},
-	}}
+	web := &api.ServiceSpec{Name: "web", Task: &api.TaskSpec{}, Routes: []*api.RouteSpec{{
+		Host: "own.test", Tls: api.TLSSecret, Certificate: "cert", Key: "cert", Digests: map[string]string{"cert": "1"},
+	}}}
 	_, err = w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
 		Release:  &api.Release{Stack: "s", Spec: &api.StackSpec{Name: "s", Services: []*api.ServiceSpec{web}}},
 		Versions: map[string]string{"web": "v"},

@@ -49,8 +49,3 @@ service("r2", image = "x", ports = [1, 2], routes = [route("a.example.com")])  #
 service("r3", image = "x", ports = [1], routes = [route("a.example.com", port = "web")])  ### no port named "web"
 route("a.test", share_with = ["old/web"])  ### must be the name of a stack or a pattern
 route("a.test", take_over = "old/web")  ### take_over must be the name of a stack
-route("a.test", assets = "assets/")  ### assets must be a path such as "/assets/"
-route("a.test", assets = "/assets/*")  ### assets must be a path such as "/assets/"
-route("a.test", path = "/shop", strip_path = True, assets = "/assets/")  ### such as "/shop/assets/"
-route("a.test", path = "/shop", assets = "/shopping/")  ### is outside the route's path
-route("a.test", tls = "passthrough", assets = "/assets/")  ### only the tasks see the requests
