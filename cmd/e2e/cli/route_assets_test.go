@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -72,7 +73,7 @@ func siteImage(c *e2e.Local, name string) string {
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	e2e.Must(c.T, build.Run())
 	e2e.Must(c.T, e2e.Command(c.T, "sh", "-c", `tar -c -C "$0" site | docker import - "$1"`, dir, image).Run())
-	c.Cleanup(func() { _ = e2e.Command(c.T, "docker", "rmi", "--force", image).Run() })
+	c.Cleanup(func() { e2e.Must(c.T, exec.Command("docker", "image", "rm", "-f", image).Run()) })
 	return image
 }
 
