@@ -10,7 +10,7 @@ import (
 	"orch/engine/api"
 )
 
-// routeKey identifies a route.
+// routeKey identifies the routes for the same requests. There may be several, as when two stopped stacks declare them.
 type routeKey struct {
 	hostIP, protocol string
 	port             uint32
@@ -59,24 +59,30 @@ func changes(from, to *api.Published) *api.PublishRequest {
 	return q
 }
 
-// diffRoutes returns the routes that are new or have changed, and the keys of those that are gone.
+// diffRoutes returns the routes that are new or have changed, and the keys of those that are gone. Routes with the same
+// key are replaced together.
 func diffRoutes(from, to []*api.Route) (changed, gone []*api.Route) {
-	unmatched := make(map[routeKey]*api.Route, len(from))
-	for _, r := range from {
-		unmatched[keyOf(r)] = r
-	}
+	before, after := routesByKey(from), routesByKey(to)
+	isEqual := func(a, b *api.Route) bool { return proto.Equal(a, b) }
 	for _, r := range to {
-		if !proto.Equal(unmatched[keyOf(r)], r) {
+		if key := keyOf(r); !slices.EqualFunc(before[key], after[key], isEqual) {
 			changed = append(changed, r)
 		}
-		delete(unmatched, keyOf(r))
 	}
 	for _, r := range from {
-		if unmatched[keyOf(r)] != nil {
+		if after[keyOf(r)] == nil {
 			gone = append(gone, keyOnly(r))
 		}
 	}
 	return changed, gone
+}
+
+func routesByKey(routes []*api.Route) map[routeKey][]*api.Route {
+	byKey := make(map[routeKey][]*api.Route, len(routes))
+	for _, r := range routes {
+		byKey[keyOf(r)] = append(byKey[keyOf(r)], r)
+	}
+	return byKey
 }
 
 // diffCertificates returns the certificates that are new or have changed, and the names of those that are gone.

@@ -25,6 +25,11 @@ func anything(t *rapid.T, name string) *api.Published {
 			}
 		}
 	}
+	for _, service := range []string{"api", "web"} { // both may have the same rule, as in stopped stacks
+		if rapid.Bool().Draw(t, name+" "+service) {
+			p.Routes = append(p.Routes, &api.Route{Port: 80, Service: service, Rule: &api.Rule{Host: "shop.test"}})
+		}
+	}
 	for i := range rapid.IntRange(0, 2).Draw(t, name+" nodes") {
 		p.Nodes = append(p.Nodes, &api.RelayNode{Id: fmt.Sprint(i)})
 	}
@@ -48,7 +53,7 @@ func TestChanges(t *testing.T) {
 				t.Fatalf("nothing changed, but %v", q)
 			}
 			sent, received = next, applyChanges(received, q)
-			slices.SortFunc(received.Routes, func(a, b *api.Route) int {
+			slices.SortStableFunc(received.Routes, func(a, b *api.Route) int {
 				return slices.Index(keys(next), keyOf(a)) - slices.Index(keys(next), keyOf(b))
 			})
 			if !proto.Equal(received, next) {
