@@ -11,7 +11,7 @@ import (
 	"orch/engine/state"
 )
 
-// A Compose service with `network_mode: service:NAME` is a sidecar of NAME, but its users still call it by its own name.
+// A Compose service with `network_mode: service:NAME` is a sidecar of NAME, but users still call it by its own name.
 
 // servicesWithSidecar returns the ids of the services that have a sidecar, which id names as if it were a service. It
 // returns none if a service has that id.

@@ -28,6 +28,6 @@ func assetsWarnings(v state.View, stack *api.StackSpec) []string {
 		return nil
 	}
 	slices.Sort(outdated)
-	return []string{fmt.Sprintf("warning: orch on %s is too old for the assets of routes, so requests that arrive "+
-		"there may get status 404 during an update: run `orch upgrade`", strings.Join(outdated, ", "))}
+	return []string{fmt.Sprintf("warning: the version on %s is too old for the assets of routes, so requests that "+
+		"arrive there may get status 404 during an update: run `orch upgrade`", strings.Join(outdated, ", "))}
 }
