@@ -26,7 +26,7 @@ func splitByWildcard(v state.View) (ownSources, wildcardOf map[string]string) {
 	// A route that takes a name over from another stack waits for that name's own certificate, so it is never covered.
 	takenOver := map[string]bool{}
 	for _, svc := range v.RoutedServices() {
-		for _, r := range svc.Spec.GetRoutes() {
+		for _, r := range v.ClaimedRoutes(svc) {
 			needsCertificate := r.Tls == api.TLSAcme || r.Tls == api.TLSInternal
 			if svc.Removed || !needsCertificate {
 				continue

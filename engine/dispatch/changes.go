@@ -18,6 +18,7 @@ func (t *table) markAffectedRows(v state.View, d state.Delta) {
 	case *api.Task:
 		if changesTaskRow(beforeAndAfter[*api.Task](d)) {
 			t.markTaskOutdated(changed)
+			t.markIfRival(changed.ServiceId)
 		}
 	case *api.Service:
 		before, after := beforeAndAfter[*api.Service](d)
@@ -55,6 +56,10 @@ func (t *table) markRowsOfService(v state.View, id string, before, after *api.Se
 		t.addService(after) // only then can its row be marked
 	}
 	if changesServiceRow(before, after) { // if it has no row any more, this sends the removal
+		t.markServiceOutdated(id)
+	}
+	t.markIfRival(id)
+	if len(state.DroppedRoutes(before)) > 0 { // whether it serves them depends on its release and its stable spec
 		t.markServiceOutdated(id)
 	}
 	// The field Unready in the rows of its tasks depends on this setting.

@@ -81,10 +81,15 @@ func (f *fed) check(t *rapid.T, node string) {
 	got.equals(t, want)
 }
 
-func randomService(t *rapid.T, name string, port uint32) *api.ServiceSpec {
+// randomService returns a service. With isSharedHost, its route is the one that the services of its stack pass around.
+func randomService(t *rapid.T, name string, port uint32, isSharedHost bool) *api.ServiceSpec {
 	svc := service(name, rapid.SampledFrom([]string{"x", "y", ""}).Draw(t, "network"), "")
 	svc.Replicas = rapid.Int32Range(0, 2).Draw(t, "replicas")
-	switch rapid.IntRange(0, 4).Draw(t, "reached by") {
+	reachedBy := rapid.IntRange(0, 4).Draw(t, "reached by")
+	if isSharedHost {
+		reachedBy = 3
+	}
+	switch reachedBy {
 	case 2:
 		svc.Ports[0].Publish = port
 	case 3:
@@ -92,6 +97,9 @@ func randomService(t *rapid.T, name string, port uint32) *api.ServiceSpec {
 		if rapid.Bool().Draw(t, "in both stacks") {
 			svc.Routes[0].Host = name + ".test"
 			svc.Routes[0].TakeOver = rapid.SampledFrom([]string{"", fmt.Sprint("s", 1-port%2)}).Draw(t, "take over")
+		}
+		if isSharedHost {
+			svc.Routes[0].Host = fmt.Sprint("moving", port%2, ".test")
 		}
 		if rapid.Bool().Draw(t, "forward_auth") { // to the other stack, which may not exist yet
 			svc.Routes[0].ForwardAuth = &api.ForwardAuth{
@@ -124,7 +132,10 @@ func (f *fed) disturb(t *rapid.T, node string) {
 	case 0, 1:
 		job := service("job", "x", "")
 		job.Mode, job.Replicas, job.Ports, job.Update, job.Job = api.ModeJob, 0, nil, nil, &api.JobPolicy{}
-		all := []*api.ServiceSpec{randomService(t, "web", 8080+n), randomService(t, "db", 9090+n), job}
+		routed := rapid.SampledFrom([]string{"", "web", "db"}).Draw(t, "has the stack's host")
+		all := []*api.ServiceSpec{
+			randomService(t, "web", 8080+n, routed == "web"), randomService(t, "db", 9090+n, routed == "db"), job,
+		}
 		f.deploy(stack, all[:rapid.IntRange(1, 3).Draw(t, "services")]...)
 	case 2:
 		for _, task := range v.TasksOn(node) {

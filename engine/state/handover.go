@@ -18,7 +18,7 @@ import (
 // the requests until green's release has succeeded and one of its tasks is ready (Awaits). From then on green has them,
 // until it is stopped, scaled to 0 or removed, or drops the route.
 
-// Rival is the route of another stack that takes the same requests as a given one.
+// Rival is the route of another service that takes the same requests as a given one.
 type Rival struct {
 	Service *api.Service
 	Route   *api.RouteSpec
@@ -27,7 +27,7 @@ type Rival struct {
 
 // Rivals returns the rivals with which a service's route has a hand-over.
 func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
-	for _, rival := range v.AllRivals(svc, r) {
+	for _, rival := range v.rivalsInOtherStacks(svc, r) {
 		if spec.HandsOver(svc.Stack, r, rival.Service.Stack, rival.Route) {
 			all = append(all, rival)
 		}
@@ -36,8 +36,12 @@ func (v View) Rivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 }
 
 // AllRivals is like Rivals, but includes the rivals without a hand-over. Those exist because a stack may declare the
-// same route as a stopped stack.
-func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) (all []Rival) {
+// same route as a stopped stack, or move it between its own services (route_move.go).
+func (v View) AllRivals(svc *api.Service, r *api.RouteSpec) []Rival {
+	return append(v.rivalsInOtherStacks(svc, r), v.RivalsInStack(svc, r)...)
+}
+
+func (v View) rivalsInOtherStacks(svc *api.Service, r *api.RouteSpec) (all []Rival) {
 	for _, other := range v.claimants(svc.Stack, nil, r) { // the services of other stacks that may have this route
 		for _, theirs := range other.Spec.GetRoutes() {
 			if spec.RouteClash(r, theirs) != "" {
@@ -88,7 +92,7 @@ func (v View) handOverRank(stack string, r *api.RouteSpec, rivalStack string) ui
 
 // ServedRoutes returns the routes of a service without the host names that their rivals serve.
 func (v View) ServedRoutes(svc *api.Service) (all []*api.RouteSpec) {
-	for _, r := range svc.Spec.GetRoutes() {
+	for _, r := range v.ClaimedRoutes(svc) {
 		served := r
 		for _, rival := range v.AllRivals(svc, r) {
 			if rival.Serves && served != nil {

@@ -103,6 +103,9 @@ const withRoutes, withAlerts, withAutoscale = "routes", "alerts", "autoscale"
 // The keys of servicesByFeature for a route with take_over. Its stack or its host name follows.
 const takesOverIn, takesOverHost = "take-over-in:", "take-over-host:"
 
+// droppedClaim precedes the claimKeys of a service's DroppedRoutes in servicesByFeature.
+const droppedClaim = "dropped:"
+
 // featuresOf returns the keys of a service in servicesByFeature.
 func featuresOf(s *api.Service) []string {
 	all, _ := claimKeys(s.Spec.GetPorts(), s.Spec.GetRoutes()...)
@@ -111,9 +114,13 @@ func featuresOf(s *api.Service) []string {
 			all = append(all, takesOverIn+s.Stack, takesOverHost+r.Host)
 		}
 	}
+	droppedKeys, _ := claimKeys(nil, DroppedRoutes(s)...)
+	for _, key := range droppedKeys {
+		all = append(all, droppedClaim+key)
+	}
 	slices.Sort(all)
 	all = slices.Compact(all)
-	if len(s.Spec.GetRoutes()) > 0 {
+	if len(s.Spec.GetRoutes())+len(droppedKeys) > 0 {
 		all = append(all, withRoutes)
 	}
 	if len(s.Spec.GetAlerts())+len(s.Alerts) > 0 {

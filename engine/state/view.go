@@ -110,7 +110,7 @@ func (v View) GlobalServices() []*api.Service {
 	return find[*api.Service](v, servicesByMode, api.ModeGlobal)
 }
 
-// RoutedServices returns the services that have routes.
+// RoutedServices returns the services that have routes, or DroppedRoutes.
 func (v View) RoutedServices() []*api.Service {
 	return find[*api.Service](v, servicesByFeature, withRoutes)
 }

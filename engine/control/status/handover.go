@@ -15,7 +15,7 @@ import (
 // rival gets the requests now.
 
 // HandOver says which service gets the requests for one of a route's host names, and why. It returns "" unless another
-// stack has a route for them, too.
+// service has a route for them, too.
 func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) string {
 	var all []string
 	for _, rival := range v.Rivals(svc, r) {
@@ -42,7 +42,20 @@ func HandOver(v state.View, svc *api.Service, r *api.RouteSpec, name string) str
 			all = append(all, text)
 		}
 	}
-	return strings.Join(all, "; ")
+	for _, rival := range v.RivalsInStack(svc, r) {
+		if rival.Serves && !v.Idle(rival.Service) && spec.NameClashes(r, name, rival.Route) {
+			all = append(all, movingRouteText(svc, rival.Service))
+		}
+	}
+	return strings.Join(slices.Compact(all), "; ")
+}
+
+// movingRouteText says why another service of the same stack serves a route of svc.
+func movingRouteText(svc, serving *api.Service) string {
+	if serving.Release > svc.Release {
+		return fmt.Sprintf("served by %s, which has taken it over", serving.Id)
+	}
+	return fmt.Sprintf("served by %s until a task of %s is ready", serving.Id, svc.Id)
 }
 
 // hasYetToTakeOver reports whether a route has yet to take over from another service.

@@ -75,7 +75,7 @@
 //	a host name moves to another stack, once, and returns when that no longer serves it:
 //	    route_taken_over route_taken_over_waits
 //	a service is renamed: no connection is lost, and it keeps its volume:
-//	    renamed renamed_with_a_volume
+//	    renamed renamed_with_a_volume route_moves_in_a_stack
 //	tasks go to their data, together with those that share it, or wait for it:
 //	    data_groups data_folder_stays data_unused_copies data_never_started data_waits data_before_rows
 //	    data_of_the_previous_version data_choice_beside_a_global_service data_after_an_unproven_rollback

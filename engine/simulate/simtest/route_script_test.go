@@ -13,7 +13,7 @@ import (
 func (s *session) routes() {
 	v := s.State.View()
 	for _, svc := range v.RoutedServices() {
-		for _, r := range svc.Spec.Routes {
+		for _, r := range v.ClaimedRoutes(svc) {
 			for _, name := range spec.RouteNames(r) {
 				mark := "-"
 				if slices.ContainsFunc(v.ServedRoutes(svc), func(r *api.RouteSpec) bool {
