@@ -20,7 +20,8 @@ func chooseDigest(use *imageUse, previous string, answers []imageAnswer) (*api.R
 	if slices.ContainsFunc(answers, imageAnswer.isLocal) {
 		if use.isRefreshed {
 			out.Note = fmt.Sprintf("image %s: nodes have a local image with this tag, so --refresh can't update it; "+
-				"replace it there, and run `orch service restart %s/%s`",
+				"replace it there, and run `orch service restart %s/%s`. No rollback can undo that, so it is safer to "+
+				"deploy the new image under another tag",
 				use.image, use.stack, serviceOf(use.programs[0]))
 		}
 		return out, nil
