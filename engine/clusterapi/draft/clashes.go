@@ -46,6 +46,7 @@ func checkClaimsFor(mayChange func(stack string) bool, v state.View, next *api.S
 			continue
 		}
 		present := presentSpecs(v, other.Name)
+		c.routeToMove = nil
 		for i, theirs := range v.PossibleSpecs(other.Name) {
 			// PossibleSpecs lists the present specs first.
 			claimant := claimant{stack: other.Name, service: theirs, isReservation: i >= len(present)}
@@ -55,6 +56,9 @@ func checkClaimsFor(mayChange func(stack string) bool, v state.View, next *api.S
 					c.checkRedirects(svc, claimant, present)
 				}
 			}
+		}
+		if c.routeToMove != nil {
+			c.checkDataStays(v, other.Name)
 		}
 	}
 	return refusal(Invalid, errors.Join(c.problems...))
@@ -91,6 +95,8 @@ type claimCheck struct {
 	reported map[conflictKey]bool
 	problems []error
 
+	routeToMove *api.RouteSpec // one that clashes with the stack that is being compared, and that the caller could move
+
 	mayChange func(stack string) bool // whether the caller could follow advice that affects that stack
 }
 
@@ -111,11 +117,21 @@ func (c *claimCheck) checkConflicts(svc *api.ServiceSpec, other claimant) {
 		if conflict.Route != nil {
 			ours, theirs = "has a route for", "already serves"
 		}
+		if conflict.Route != nil && c.mayChange(other.stack) {
+			c.routeToMove = conflict.Route
+		}
 		if other.isReservation {
 			theirs = "reserves until a release without it has succeeded"
 		}
 		c.add(conflict.Origin, "service %q %s %s, which service %q of stack %q %s: %s",
 			svc.Name, ours, conflict.What, other.service.Name, other.stack, theirs, c.advice(conflict, other))
+	}
+}
+
+// checkDataStays keeps the advice to move a route from leading a renamed stack's users to empty volumes.
+func (c *claimCheck) checkDataStays(v state.View, other string) {
+	if text := dataLeftBehind(v, c.next, other); text != "" {
+		c.add(c.routeToMove.Origin, "%s", text)
 	}
 }
 
@@ -144,6 +160,9 @@ func (c *claimCheck) advice(conflict spec.Conflict, other claimant) string {
 	case conflict.Route.TakeOver != "":
 		return fmt.Sprintf("take_over names stack %q; correct it, or remove the route from stack %q first",
 			conflict.Route.TakeOver, stack)
+	case c.next.Labels[spec.ComposeLabel] != "":
+		return fmt.Sprintf("remove it from stack %q first, or move it without a gap with a playbook that extends the "+
+			"Compose file and has take_over = %[1]q in route()", stack)
 	}
 	return fmt.Sprintf("to move it without a gap, add take_over = %q to route()", stack)
 }
