@@ -409,3 +409,33 @@ func TestRouteReturnsFromARivalThatWasOnlyInTheView(t *testing.T) {
 	require.Len(t, routesOf("idle/web"), 1)
 	require.Empty(t, routesOf("rival/web"))
 }
+
+func TestARenamedServiceGetsItsRouteWhenATaskIsReady(t *testing.T) {
+	routed := func(name string) *api.ServiceSpec {
+		svc := service(name, "x", "")
+		svc.Routes = []*api.RouteSpec{{Host: "web.test", Path: "/", Port: 80, Tls: api.TLSOff}}
+		svc.Update.Monitor = durationpb.New(time.Hour) // so that the old service isn't removed yet
+		return svc
+	}
+	w := newFed(t, "a")
+	served := func() (ids []string) {
+		w.settle()
+		for id, svc := range w.mirrors["a"].services {
+			if len(svc.Routes) > 0 {
+				ids = append(ids, id)
+			}
+		}
+		return ids
+	}
+	w.deploy("s", routed("api"))
+	require.NoError(t, w.Advance(2*time.Hour))
+	w.Hold("s/web", api.TaskState_TASK_STATE_RUNNING)
+	w.deploy("s", routed("web"))
+	require.Equal(t, []string{"s/api"}, served())
+
+	w.EndHold("s/web")
+	require.Equal(t, []string{"s/web"}, served())
+
+	w.SetReady("s/web.1#1", false)
+	require.Equal(t, []string{"s/api"}, served())
+}
