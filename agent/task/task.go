@@ -39,6 +39,8 @@ type Task struct {
 	// Claims has what the engine's records currently say about its volumes, by volume name.
 	Claims      map[string]Claim
 	ImageRights *api.ImageRights // nil: it may run any image that the node has
+	// FilledFolders are its read-only folders that have had files on another node.
+	FilledFolders []*api.FilledFolder
 }
 
 // Owner returns the stack that a network of t belongs to: t's own or, if the network is shared, another.

@@ -9,7 +9,9 @@ import (
 	"maps"
 	"os"
 	"path"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"orch/agent/task"
 	"orch/engine/api"
@@ -25,6 +27,8 @@ import (
 type readFolders struct {
 	file   string // empty: it is only kept in memory
 	damage error  // why the file couldn't be read; nil: it could
+
+	hashes atomic.Pointer[[]uint64] // of the ids in seen
 
 	mu      sync.Mutex          // held while the file is written
 	seen    map[string]sighting // by api.VolumeID of the stack and the path
@@ -52,6 +56,7 @@ func loadReadFolders(file string) *readFolders {
 		return r
 	}
 	maps.Copy(r.seen, seen)
+	r.updateHashes()
 	return r
 }
 
@@ -73,6 +78,7 @@ func (r *readFolders) set(id string, now sighting) error {
 	} else {
 		r.seen[id] = now
 	}
+	r.updateHashes()
 	if r.file == "" || r.damage != nil { // Overwriting a damaged file would hide that its content is lost.
 		return nil
 	}
@@ -82,6 +88,28 @@ func (r *readFolders) set(id string, now sighting) error {
 	}
 	r.isSaved = err == nil
 	return err
+}
+
+// maxFilledFolders limits what the record adds to the node's facts.
+const maxFilledFolders = 1000
+
+// updateHashes must be called when seen has changed.
+func (r *readFolders) updateHashes() {
+	var hashes []uint64
+	for id := range r.seen {
+		hashes = append(hashes, api.FolderHash(id))
+	}
+	slices.Sort(hashes)
+	r.hashes.Store(new(hashes[:min(len(hashes), maxFilledFolders)]))
+}
+
+// FilledFolders returns the record as NodeFacts.filled_folders, by which other nodes know not to create those folders.
+// It doesn't wait for a disk that hangs.
+func (k *Keeper) FilledFolders() []uint64 {
+	if hashes := k.readFolders.hashes.Load(); hashes != nil {
+		return *hashes
+	}
+	return nil
 }
 
 // noteReadFolders updates the record for the running tasks of a runtime. Their folders may have got files since they
@@ -98,16 +126,17 @@ func (k *Keeper) noteReadFolders(ctx context.Context, s *store) {
 		for _, source := range readSources(t) {
 			if id := t.VolumeID(source); !isNoted[id] {
 				isNoted[id] = true
-				_ = k.checkReadFolder(ctx, s, t.Stack, source) // a task that runs already has nothing to wait for
+				_ = k.checkReadFolder(ctx, s, t, source) // a task that runs already has nothing to wait for
 			}
 		}
 	}
 }
 
-// admitReadFolders returns a task.MissingFolder if a folder that a task only reads has lost its files.
+// admitReadFolders returns a task.MissingFolder if a folder that a task only reads has lost its files, and a host
+// fault if only another node has that folder.
 func (k *Keeper) admitReadFolders(ctx context.Context, s *store, t *task.Task) error {
 	for _, source := range readSources(t) {
-		if err := k.checkReadFolder(ctx, s, t.Stack, source); err != nil {
+		if err := k.checkReadFolder(ctx, s, t, source); err != nil {
 			return err
 		}
 	}
@@ -126,10 +155,10 @@ func readSources(t *task.Task) (sources []string) {
 }
 
 // checkReadFolder compares a folder with its record, and updates that unless the files are missing.
-func (k *Keeper) checkReadFolder(ctx context.Context, s *store, stack, source string) error {
-	row := &api.Volume{Id: api.VolumeID(stack, source), Kind: api.VolumeFolder}
+func (k *Keeper) checkReadFolder(ctx context.Context, s *store, t *task.Task, source string) error {
+	row := &api.Volume{Id: t.VolumeID(source), Kind: api.VolumeFolder}
 	// The stack writes there, too. So a row guards the folder, and says when its data was moved or given up.
-	if orders, _ := k.Orders(); k.rows(orders).HasFolderAround(stack, source) {
+	if orders, _ := k.Orders(); k.rows(orders).HasFolderAround(t.Stack, source) {
 		k.recordReadFolder(row.Id, sighting{})
 		return nil
 	}
@@ -155,8 +184,22 @@ func (k *Keeper) checkReadFolder(ctx context.Context, s *store, stack, source st
 		return missingFiles(source, recorded, exists)
 	case k.readFolders.damage != nil: // without the record, it may have had files
 		return task.MissingFolder(k.readFolders.damage.Error())
+	case !exists && err == nil:
+		return checkOtherNodes(t, source)
 	}
 	return nil // it has never had files
+}
+
+// checkOtherNodes returns an error if a path that this node lacks has had files on another one. That is a host fault,
+// so that the engine looks for a node that has the path.
+func checkOtherNodes(t *task.Task, source string) error {
+	for _, folder := range t.FilledFolders {
+		if folder.Path == source {
+			return task.OfHost(fmt.Errorf("%s has had data on node %s, but this node lacks it: copy it here, "+
+				"or start without it: run `mkdir -p %s` here", source, folder.Node, shellwords.Quote(source)))
+		}
+	}
+	return nil
 }
 
 func (k *Keeper) recordReadFolder(id string, now sighting) {

@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/agent/task"
+	"orch/engine/api"
 )
 
 func (r *rig) readFoldersFile() string { return r.file + ".read" }
@@ -103,5 +106,25 @@ func TestADamagedRecordOnlyHoldsUpMissingFolders(t *testing.T) {
 		r.wantWait(binds(data, true), "")
 		r.wantWait(binds(data+"-other", true), "cannot read which folders")
 		r.wantWait(binds("/run/no-such-folder", true), "") // it doesn't outlast a reboot anyway
+	})
+}
+
+func TestAFolderWithFilesOnAnotherNodeIsNotCreated(t *testing.T) {
+	bubble(t, func(r *rig) {
+		data := filepath.Join(r.TempDir(), "data")
+		reader := binds(data, true)
+		reader.FilledFolders = []*api.FilledFolder{{Path: data, Node: "n3"}}
+		_, err := r.k.Admit(r.Context(), reader, true)
+		require.ErrorContains(t, err, "has had data on node n3")
+		require.True(t, task.IsHostFault(err), "the engine must look for another node")
+
+		r.check(os.Mkdir(data, 0o755))
+		r.wantWait(reader, "")
+		require.Empty(t, r.k.FilledFolders())
+
+		r.fill(data)
+		r.wantWait(reader, "")
+		r.restart()
+		require.Equal(t, []uint64{api.FolderHash("s/" + data)}, r.k.FilledFolders())
 	})
 }

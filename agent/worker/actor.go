@@ -89,7 +89,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 		ID: as.TaskId, Cluster: w.Cluster, Stack: as.Stack, Service: as.Service, Slot: as.Slot, Version: as.Version,
 		Spec: proto.CloneOf(as.Spec), Files: as.Files, Networks: as.Networks, Volumes: as.Volumes, Labels: as.Labels,
 		SecretEnv: as.SecretEnv, Job: as.Mode == api.ModeJob, Aliases: as.Aliases, Generations: as.Generations,
-		Secrets: as.SecretValues, Console: as.Console, ImageRights: as.ImageRights,
+		Secrets: as.SecretValues, Console: as.Console, ImageRights: as.ImageRights, FilledFolders: as.FilledFolders,
 	}
 	w.resolve(t)
 	a := &actor{

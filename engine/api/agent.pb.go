@@ -960,6 +960,7 @@ type Assignment struct {
 	Console       bool                 `protobuf:"varint,28,opt,name=console,proto3" json:"console,omitempty"`                           // it starts when a tunnel brings its command, and ends with that tunnel
 	StopReason    string               `protobuf:"bytes,29,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`    // consoles only: why `desired` is STOP
 	ImageRights   *ImageRights         `protobuf:"bytes,30,opt,name=image_rights,json=imageRights,proto3" json:"image_rights,omitempty"` // unset: it may run any image that its node has
+	FilledFolders []*FilledFolder      `protobuf:"bytes,31,rep,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1197,6 +1198,67 @@ func (x *Assignment) GetImageRights() *ImageRights {
 	return nil
 }
 
+func (x *Assignment) GetFilledFolders() []*FilledFolder {
+	if x != nil {
+		return x.FilledFolders
+	}
+	return nil
+}
+
+// FilledFolder is a folder that a task mounts read-only, and that has had files on another node. The task's node must
+// not create it.
+type FilledFolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // its name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FilledFolder) Reset() {
+	*x = FilledFolder{}
+	mi := &file_engine_api_agent_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FilledFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FilledFolder) ProtoMessage() {}
+
+func (x *FilledFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FilledFolder.ProtoReflect.Descriptor instead.
+func (*FilledFolder) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FilledFolder) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FilledFolder) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 // ImageRights says which built images a task and its sidecars may run by a name instead of a build, if an operator who
 // is limited to stacks has deployed them.
 type ImageRights struct {
@@ -1209,7 +1271,7 @@ type ImageRights struct {
 
 func (x *ImageRights) Reset() {
 	*x = ImageRights{}
-	mi := &file_engine_api_agent_proto_msgTypes[10]
+	mi := &file_engine_api_agent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1221,7 +1283,7 @@ func (x *ImageRights) String() string {
 func (*ImageRights) ProtoMessage() {}
 
 func (x *ImageRights) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[10]
+	mi := &file_engine_api_agent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1234,7 +1296,7 @@ func (x *ImageRights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRights.ProtoReflect.Descriptor instead.
 func (*ImageRights) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImageRights) GetIds() []string {
@@ -1267,7 +1329,7 @@ type TaskNetwork struct {
 
 func (x *TaskNetwork) Reset() {
 	*x = TaskNetwork{}
-	mi := &file_engine_api_agent_proto_msgTypes[11]
+	mi := &file_engine_api_agent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1341,7 @@ func (x *TaskNetwork) String() string {
 func (*TaskNetwork) ProtoMessage() {}
 
 func (x *TaskNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[11]
+	mi := &file_engine_api_agent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1354,7 @@ func (x *TaskNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskNetwork.ProtoReflect.Descriptor instead.
 func (*TaskNetwork) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TaskNetwork) GetSpec() *NetworkSpec {
@@ -1370,7 +1432,7 @@ type Endpoints struct {
 
 func (x *Endpoints) Reset() {
 	*x = Endpoints{}
-	mi := &file_engine_api_agent_proto_msgTypes[12]
+	mi := &file_engine_api_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1444,7 @@ func (x *Endpoints) String() string {
 func (*Endpoints) ProtoMessage() {}
 
 func (x *Endpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[12]
+	mi := &file_engine_api_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1457,7 @@ func (x *Endpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoints.ProtoReflect.Descriptor instead.
 func (*Endpoints) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Endpoints) GetFull() bool {
@@ -1515,7 +1577,7 @@ type KeptRows struct {
 
 func (x *KeptRows) Reset() {
 	*x = KeptRows{}
-	mi := &file_engine_api_agent_proto_msgTypes[13]
+	mi := &file_engine_api_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1527,7 +1589,7 @@ func (x *KeptRows) String() string {
 func (*KeptRows) ProtoMessage() {}
 
 func (x *KeptRows) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[13]
+	mi := &file_engine_api_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1540,7 +1602,7 @@ func (x *KeptRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptRows.ProtoReflect.Descriptor instead.
 func (*KeptRows) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *KeptRows) GetServices() []string {
@@ -1582,7 +1644,7 @@ type EndpointRouting struct {
 
 func (x *EndpointRouting) Reset() {
 	*x = EndpointRouting{}
-	mi := &file_engine_api_agent_proto_msgTypes[14]
+	mi := &file_engine_api_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1656,7 @@ func (x *EndpointRouting) String() string {
 func (*EndpointRouting) ProtoMessage() {}
 
 func (x *EndpointRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[14]
+	mi := &file_engine_api_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1669,7 @@ func (x *EndpointRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointRouting.ProtoReflect.Descriptor instead.
 func (*EndpointRouting) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EndpointRouting) GetHttpPort() uint32 {
@@ -1688,7 +1750,7 @@ type EndpointNetwork struct {
 
 func (x *EndpointNetwork) Reset() {
 	*x = EndpointNetwork{}
-	mi := &file_engine_api_agent_proto_msgTypes[15]
+	mi := &file_engine_api_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +1762,7 @@ func (x *EndpointNetwork) String() string {
 func (*EndpointNetwork) ProtoMessage() {}
 
 func (x *EndpointNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[15]
+	mi := &file_engine_api_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +1775,7 @@ func (x *EndpointNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointNetwork.ProtoReflect.Descriptor instead.
 func (*EndpointNetwork) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EndpointNetwork) GetId() string {
@@ -1779,7 +1841,7 @@ type EndpointNode struct {
 
 func (x *EndpointNode) Reset() {
 	*x = EndpointNode{}
-	mi := &file_engine_api_agent_proto_msgTypes[16]
+	mi := &file_engine_api_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1853,7 @@ func (x *EndpointNode) String() string {
 func (*EndpointNode) ProtoMessage() {}
 
 func (x *EndpointNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[16]
+	mi := &file_engine_api_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1866,7 @@ func (x *EndpointNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointNode.ProtoReflect.Descriptor instead.
 func (*EndpointNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *EndpointNode) GetId() string {
@@ -1924,7 +1986,7 @@ type EndpointService struct {
 
 func (x *EndpointService) Reset() {
 	*x = EndpointService{}
-	mi := &file_engine_api_agent_proto_msgTypes[17]
+	mi := &file_engine_api_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +1998,7 @@ func (x *EndpointService) String() string {
 func (*EndpointService) ProtoMessage() {}
 
 func (x *EndpointService) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[17]
+	mi := &file_engine_api_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2011,7 @@ func (x *EndpointService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointService.ProtoReflect.Descriptor instead.
 func (*EndpointService) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EndpointService) GetId() string {
@@ -2140,7 +2202,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_engine_api_agent_proto_msgTypes[18]
+	mi := &file_engine_api_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2214,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[18]
+	mi := &file_engine_api_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2227,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Endpoint) GetTaskId() string {
@@ -2298,7 +2360,7 @@ type Followed struct {
 
 func (x *Followed) Reset() {
 	*x = Followed{}
-	mi := &file_engine_api_agent_proto_msgTypes[19]
+	mi := &file_engine_api_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2372,7 @@ func (x *Followed) String() string {
 func (*Followed) ProtoMessage() {}
 
 func (x *Followed) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[19]
+	mi := &file_engine_api_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2385,7 @@ func (x *Followed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Followed.ProtoReflect.Descriptor instead.
 func (*Followed) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Followed) GetEpoch() uint64 {
@@ -2372,7 +2434,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_engine_api_agent_proto_msgTypes[20]
+	mi := &file_engine_api_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2446,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[20]
+	mi := &file_engine_api_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2459,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Ask) GetId() string {
@@ -2713,7 +2775,7 @@ type PortsQuery struct {
 
 func (x *PortsQuery) Reset() {
 	*x = PortsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[21]
+	mi := &file_engine_api_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +2787,7 @@ func (x *PortsQuery) String() string {
 func (*PortsQuery) ProtoMessage() {}
 
 func (x *PortsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[21]
+	mi := &file_engine_api_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +2800,7 @@ func (x *PortsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortsQuery.ProtoReflect.Descriptor instead.
 func (*PortsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PortsQuery) GetTask() string {
@@ -2761,7 +2823,7 @@ type WrittenQuery struct {
 
 func (x *WrittenQuery) Reset() {
 	*x = WrittenQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2773,7 +2835,7 @@ func (x *WrittenQuery) String() string {
 func (*WrittenQuery) ProtoMessage() {}
 
 func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[22]
+	mi := &file_engine_api_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2786,7 +2848,7 @@ func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenQuery.ProtoReflect.Descriptor instead.
 func (*WrittenQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WrittenQuery) GetTask() string {
@@ -2821,7 +2883,7 @@ type CleanupQuery struct {
 
 func (x *CleanupQuery) Reset() {
 	*x = CleanupQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2833,7 +2895,7 @@ func (x *CleanupQuery) String() string {
 func (*CleanupQuery) ProtoMessage() {}
 
 func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2846,7 +2908,7 @@ func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupQuery.ProtoReflect.Descriptor instead.
 func (*CleanupQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CleanupQuery) GetKeptTasks() []string {
@@ -2867,7 +2929,7 @@ type NodeCleanup struct {
 
 func (x *NodeCleanup) Reset() {
 	*x = NodeCleanup{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +2941,7 @@ func (x *NodeCleanup) String() string {
 func (*NodeCleanup) ProtoMessage() {}
 
 func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +2954,7 @@ func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCleanup.ProtoReflect.Descriptor instead.
 func (*NodeCleanup) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeCleanup) GetTasks() []string {
@@ -2920,7 +2982,7 @@ type FolderQuery struct {
 
 func (x *FolderQuery) Reset() {
 	*x = FolderQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +2994,7 @@ func (x *FolderQuery) String() string {
 func (*FolderQuery) ProtoMessage() {}
 
 func (x *FolderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3007,7 @@ func (x *FolderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderQuery.ProtoReflect.Descriptor instead.
 func (*FolderQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FolderQuery) GetRow() *Volume {
@@ -2977,7 +3039,7 @@ type FolderPreview struct {
 
 func (x *FolderPreview) Reset() {
 	*x = FolderPreview{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2989,7 +3051,7 @@ func (x *FolderPreview) String() string {
 func (*FolderPreview) ProtoMessage() {}
 
 func (x *FolderPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3002,7 +3064,7 @@ func (x *FolderPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPreview.ProtoReflect.Descriptor instead.
 func (*FolderPreview) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FolderPreview) GetHeld() []*StaleFiles {
@@ -3074,7 +3136,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3086,7 +3148,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3099,7 +3161,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Answer) GetId() string {
@@ -3247,7 +3309,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3259,7 +3321,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3272,7 +3334,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -3303,7 +3365,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3377,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3390,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -3384,7 +3446,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3458,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3471,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *HostVolume) GetId() string {
@@ -3508,7 +3570,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3582,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3595,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -3564,7 +3626,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +3638,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3589,7 +3651,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -3631,7 +3693,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3705,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3718,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -3691,7 +3753,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3765,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3778,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -3796,7 +3858,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +3870,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +3883,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -3891,7 +3953,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3903,7 +3965,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3916,7 +3978,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -3996,7 +4058,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4008,7 +4070,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4021,7 +4083,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -4080,7 +4142,7 @@ type TrafficCount struct {
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4154,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4167,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -4171,7 +4233,7 @@ type TaskTraffic struct {
 
 func (x *TaskTraffic) Reset() {
 	*x = TaskTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4245,7 @@ func (x *TaskTraffic) String() string {
 func (*TaskTraffic) ProtoMessage() {}
 
 func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4258,7 @@ func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskTraffic.ProtoReflect.Descriptor instead.
 func (*TaskTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskTraffic) GetService() string {
@@ -4251,7 +4313,7 @@ type TrafficSecond struct {
 
 func (x *TrafficSecond) Reset() {
 	*x = TrafficSecond{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4263,7 +4325,7 @@ func (x *TrafficSecond) String() string {
 func (*TrafficSecond) ProtoMessage() {}
 
 func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4276,7 +4338,7 @@ func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSecond.ProtoReflect.Descriptor instead.
 func (*TrafficSecond) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TrafficSecond) GetAgeMs() int64 {
@@ -4341,7 +4403,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4353,7 +4415,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4366,7 +4428,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -4403,7 +4465,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4415,7 +4477,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4428,7 +4490,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -4472,7 +4534,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4546,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4559,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -4540,7 +4602,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4614,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4627,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -4603,7 +4665,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4615,7 +4677,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4628,7 +4690,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -4690,7 +4752,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4702,7 +4764,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4715,7 +4777,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -4826,7 +4888,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4838,7 +4900,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4851,7 +4913,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -4921,7 +4983,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +4995,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5008,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -4984,7 +5046,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4996,7 +5058,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5009,7 +5071,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -5088,7 +5150,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5100,7 +5162,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5113,7 +5175,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -5154,7 +5216,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5228,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5241,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -5203,7 +5265,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5215,7 +5277,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5290,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Finding) GetNode() string {
@@ -5286,7 +5348,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5360,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5373,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TaskFile) GetName() string {
@@ -5406,7 +5468,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5418,7 +5480,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5493,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -5476,7 +5538,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5488,7 +5550,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5501,7 +5563,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ExecResult) GetId() string {
@@ -5551,7 +5613,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5625,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5576,7 +5638,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -5648,7 +5710,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5660,7 +5722,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5673,7 +5735,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -5716,7 +5778,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5728,7 +5790,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5741,7 +5803,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -5777,7 +5839,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5789,7 +5851,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5802,7 +5864,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -5835,7 +5897,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5847,7 +5909,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5860,7 +5922,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -5884,7 +5946,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5896,7 +5958,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5909,7 +5971,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -5966,7 +6028,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6040,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6053,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -6030,7 +6092,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6104,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6117,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -6123,7 +6185,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xb8\v\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\x80\f\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -6160,7 +6222,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\aconsole\x18\x1c \x01(\bB\x04\x88\xb5\x18\fR\aconsole\x12%\n" +
 	"\vstop_reason\x18\x1d \x01(\tB\x04\x88\xb5\x18\fR\n" +
 	"stopReason\x12A\n" +
-	"\fimage_rights\x18\x1e \x01(\v2\x14.orch.v1.ImageRightsB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vimageRights\x1a9\n" +
+	"\fimage_rights\x18\x1e \x01(\v2\x14.orch.v1.ImageRightsB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vimageRights\x12F\n" +
+	"\x0efilled_folders\x18\x1f \x03(\v2\x15.orch.v1.FilledFolderB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rfilledFolders\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -6169,7 +6232,10 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a?\n" +
 	"\x11SecretValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"I\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"J\n" +
+	"\fFilledFolder\x12\x1c\n" +
+	"\x04path\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04path\x12\x1c\n" +
+	"\x04node\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04node\"I\n" +
 	"\vImageRights\x12\x1a\n" +
 	"\x03ids\x18\x01 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03ids\x12\x1e\n" +
 	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\xca\x01\n" +
@@ -6656,7 +6722,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -6668,264 +6734,266 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Welcome)(nil),               // 7: orch.v1.Welcome
 	(*Assignments)(nil),           // 8: orch.v1.Assignments
 	(*Assignment)(nil),            // 9: orch.v1.Assignment
-	(*ImageRights)(nil),           // 10: orch.v1.ImageRights
-	(*TaskNetwork)(nil),           // 11: orch.v1.TaskNetwork
-	(*Endpoints)(nil),             // 12: orch.v1.Endpoints
-	(*KeptRows)(nil),              // 13: orch.v1.KeptRows
-	(*EndpointRouting)(nil),       // 14: orch.v1.EndpointRouting
-	(*EndpointNetwork)(nil),       // 15: orch.v1.EndpointNetwork
-	(*EndpointNode)(nil),          // 16: orch.v1.EndpointNode
-	(*EndpointService)(nil),       // 17: orch.v1.EndpointService
-	(*Endpoint)(nil),              // 18: orch.v1.Endpoint
-	(*Followed)(nil),              // 19: orch.v1.Followed
-	(*Ask)(nil),                   // 20: orch.v1.Ask
-	(*PortsQuery)(nil),            // 21: orch.v1.PortsQuery
-	(*WrittenQuery)(nil),          // 22: orch.v1.WrittenQuery
-	(*CleanupQuery)(nil),          // 23: orch.v1.CleanupQuery
-	(*NodeCleanup)(nil),           // 24: orch.v1.NodeCleanup
-	(*FolderQuery)(nil),           // 25: orch.v1.FolderQuery
-	(*FolderPreview)(nil),         // 26: orch.v1.FolderPreview
-	(*Answer)(nil),                // 27: orch.v1.Answer
-	(*AddressQuery)(nil),          // 28: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 29: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 30: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 31: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 32: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 33: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 34: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 35: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 36: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 37: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 38: orch.v1.TrafficCount
-	(*TaskTraffic)(nil),           // 39: orch.v1.TaskTraffic
-	(*TrafficSecond)(nil),         // 40: orch.v1.TrafficSecond
-	(*UsageQuery)(nil),            // 41: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 42: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 43: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 44: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 45: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 46: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 47: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 48: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 49: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 50: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 51: orch.v1.CheckQuery
-	(*Finding)(nil),               // 52: orch.v1.Finding
-	(*TaskFile)(nil),              // 53: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 54: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 55: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 56: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 57: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 58: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 59: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 60: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 61: orch.v1.LogBatch
-	(*LogLine)(nil),               // 62: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 63: orch.v1.PublishLogsResponse
-	nil,                           // 64: orch.v1.Assignment.LabelsEntry
-	nil,                           // 65: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 66: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 67: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 68: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 69: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 70: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 71: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 72: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 73: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 74: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 75: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 76: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 77: orch.v1.BackupReport
-	(*Wake)(nil),                  // 78: orch.v1.Wake
-	(*TaskStatus)(nil),            // 79: orch.v1.TaskStatus
-	(*Membership)(nil),            // 80: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 81: google.protobuf.Duration
-	(TaskDesired)(0),              // 82: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 83: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 84: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 85: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 86: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 87: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 88: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 89: orch.v1.Tracing
-	(*Maintenance)(nil),           // 90: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 91: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 92: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 93: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 94: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 95: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 96: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 97: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 98: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 99: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 100: orch.v1.LoadQuery
-	(*RegistryLoginQuery)(nil),    // 101: orch.v1.RegistryLoginQuery
-	(*FileRef)(nil),               // 102: orch.v1.FileRef
-	(*Volume)(nil),                // 103: orch.v1.Volume
-	(*StaleFiles)(nil),            // 104: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 105: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 106: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 107: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 108: orch.v1.LoadReport
-	(*Symptom)(nil),               // 109: orch.v1.Symptom
-	(*RegistryLoginCheck)(nil),    // 110: orch.v1.RegistryLoginCheck
-	(*BackupRun)(nil),             // 111: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 112: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 113: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 114: orch.v1.HealthCheck
+	(*FilledFolder)(nil),          // 10: orch.v1.FilledFolder
+	(*ImageRights)(nil),           // 11: orch.v1.ImageRights
+	(*TaskNetwork)(nil),           // 12: orch.v1.TaskNetwork
+	(*Endpoints)(nil),             // 13: orch.v1.Endpoints
+	(*KeptRows)(nil),              // 14: orch.v1.KeptRows
+	(*EndpointRouting)(nil),       // 15: orch.v1.EndpointRouting
+	(*EndpointNetwork)(nil),       // 16: orch.v1.EndpointNetwork
+	(*EndpointNode)(nil),          // 17: orch.v1.EndpointNode
+	(*EndpointService)(nil),       // 18: orch.v1.EndpointService
+	(*Endpoint)(nil),              // 19: orch.v1.Endpoint
+	(*Followed)(nil),              // 20: orch.v1.Followed
+	(*Ask)(nil),                   // 21: orch.v1.Ask
+	(*PortsQuery)(nil),            // 22: orch.v1.PortsQuery
+	(*WrittenQuery)(nil),          // 23: orch.v1.WrittenQuery
+	(*CleanupQuery)(nil),          // 24: orch.v1.CleanupQuery
+	(*NodeCleanup)(nil),           // 25: orch.v1.NodeCleanup
+	(*FolderQuery)(nil),           // 26: orch.v1.FolderQuery
+	(*FolderPreview)(nil),         // 27: orch.v1.FolderPreview
+	(*Answer)(nil),                // 28: orch.v1.Answer
+	(*AddressQuery)(nil),          // 29: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 30: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 31: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 32: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 33: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 34: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 35: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 36: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 37: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 38: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 39: orch.v1.TrafficCount
+	(*TaskTraffic)(nil),           // 40: orch.v1.TaskTraffic
+	(*TrafficSecond)(nil),         // 41: orch.v1.TrafficSecond
+	(*UsageQuery)(nil),            // 42: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 43: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 44: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 45: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 46: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 47: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 48: orch.v1.TaskUsage
+	(*NetworkUsage)(nil),          // 49: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 50: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 51: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 52: orch.v1.CheckQuery
+	(*Finding)(nil),               // 53: orch.v1.Finding
+	(*TaskFile)(nil),              // 54: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 55: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 56: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 57: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 58: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 59: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 60: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 61: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 62: orch.v1.LogBatch
+	(*LogLine)(nil),               // 63: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 64: orch.v1.PublishLogsResponse
+	nil,                           // 65: orch.v1.Assignment.LabelsEntry
+	nil,                           // 66: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 67: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 68: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 69: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 70: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 71: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 72: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 73: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 74: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 75: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 76: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 77: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 78: orch.v1.BackupReport
+	(*Wake)(nil),                  // 79: orch.v1.Wake
+	(*TaskStatus)(nil),            // 80: orch.v1.TaskStatus
+	(*Membership)(nil),            // 81: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 82: google.protobuf.Duration
+	(TaskDesired)(0),              // 83: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 84: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 85: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 86: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 87: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 88: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 89: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 90: orch.v1.Tracing
+	(*Maintenance)(nil),           // 91: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 92: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 93: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 94: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 95: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 96: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 97: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 98: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 99: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 100: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 101: orch.v1.LoadQuery
+	(*RegistryLoginQuery)(nil),    // 102: orch.v1.RegistryLoginQuery
+	(*FileRef)(nil),               // 103: orch.v1.FileRef
+	(*Volume)(nil),                // 104: orch.v1.Volume
+	(*StaleFiles)(nil),            // 105: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 106: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 107: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 108: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 109: orch.v1.LoadReport
+	(*Symptom)(nil),               // 110: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 111: orch.v1.RegistryLoginCheck
+	(*BackupRun)(nil),             // 112: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 113: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 114: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 115: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	75,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	76,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	55,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
-	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	27,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	32,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	77,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	78,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	76,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	79,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	76,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	77,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	56,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	20,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
+	28,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	33,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	78,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	79,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	77,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	80,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	56,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	60,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	57,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	61,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	80,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	54,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
-	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
-	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	31,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	81,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	55,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	21,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
+	13,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
+	32,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	33,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	81,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	34,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	82,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	82,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	83,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	53,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
-	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	84,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	64,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	85,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	86,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	86,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	79,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	65,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	66,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	86,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	81,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
-	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	87,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
-	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
-	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
-	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
-	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
-	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	88,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
-	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
-	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	89,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	90,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	85,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	67,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	91,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	68,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	69,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	70,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	71,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	92,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	85,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	93,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	72,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	73,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	74,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	37,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	51,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	35,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	29,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	28,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	94,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	41,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	95,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	96,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	97,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	98,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	99,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	100, // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	57,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	21,  // 81: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
-	22,  // 82: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
-	25,  // 83: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
-	23,  // 84: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	101, // 85: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
-	102, // 86: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	103, // 87: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	84,  // 88: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	104, // 89: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	38,  // 90: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	52,  // 91: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	36,  // 92: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	30,  // 93: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	46,  // 94: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	105, // 95: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	106, // 96: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	107, // 97: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	108, // 98: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	58,  // 99: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	109, // 100: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	26,  // 101: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	24,  // 102: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	110, // 103: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
-	103, // 104: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	86,  // 105: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	103, // 106: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	30,  // 107: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	105, // 108: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	34,  // 109: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	111, // 110: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	112, // 111: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 112: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 113: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	81,  // 114: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	113, // 115: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	114, // 116: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	81,  // 117: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	39,  // 118: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	40,  // 119: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	81,  // 120: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	86,  // 121: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	81,  // 122: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	86,  // 123: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	44,  // 124: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	45,  // 125: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	86,  // 126: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	47,  // 127: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	49,  // 128: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	42,  // 129: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	50,  // 130: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	43,  // 131: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	48,  // 132: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	42,  // 133: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	86,  // 134: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	81,  // 135: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	86,  // 136: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	59,  // 137: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	86,  // 138: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	86,  // 139: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	62,  // 140: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	86,  // 141: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 142: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	61,  // 143: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 144: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	63,  // 145: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	144, // [144:146] is the sub-list for method output_type
-	142, // [142:144] is the sub-list for method input_type
-	142, // [142:142] is the sub-list for extension type_name
-	142, // [142:142] is the sub-list for extension extendee
-	0,   // [0:142] is the sub-list for field type_name
+	83,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	84,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	54,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	12,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
+	85,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	65,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	86,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	87,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	87,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	80,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	66,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	67,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	87,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	82,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	11,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
+	10,  // 43: orch.v1.Assignment.filled_folders:type_name -> orch.v1.FilledFolder
+	88,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	18,  // 45: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
+	19,  // 46: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
+	17,  // 47: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
+	16,  // 48: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
+	15,  // 49: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
+	89,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	4,   // 51: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
+	14,  // 52: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
+	90,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	91,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	86,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	68,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	92,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	69,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	70,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	71,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	72,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	93,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	86,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	94,  // 64: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	73,  // 65: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	74,  // 66: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	75,  // 67: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	38,  // 68: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	52,  // 69: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	36,  // 70: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	30,  // 71: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	29,  // 72: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	95,  // 73: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	42,  // 74: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	96,  // 75: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	97,  // 76: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	98,  // 77: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	99,  // 78: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	100, // 79: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	101, // 80: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	58,  // 81: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	22,  // 82: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
+	23,  // 83: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
+	26,  // 84: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
+	24,  // 85: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
+	102, // 86: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
+	103, // 87: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	104, // 88: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	85,  // 89: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	105, // 90: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	39,  // 91: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	53,  // 92: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	37,  // 93: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	31,  // 94: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	47,  // 95: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	106, // 96: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	107, // 97: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	108, // 98: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	109, // 99: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	59,  // 100: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	110, // 101: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	27,  // 102: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	25,  // 103: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	111, // 104: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	104, // 105: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	87,  // 106: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	104, // 107: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	31,  // 108: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	106, // 109: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	35,  // 110: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	112, // 111: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	113, // 112: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 113: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 114: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	82,  // 115: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	114, // 116: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	115, // 117: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	82,  // 118: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	40,  // 119: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	41,  // 120: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	82,  // 121: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	87,  // 122: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	82,  // 123: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	87,  // 124: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	45,  // 125: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	46,  // 126: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	87,  // 127: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	48,  // 128: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	50,  // 129: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	43,  // 130: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	51,  // 131: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	44,  // 132: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	49,  // 133: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	43,  // 134: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	87,  // 135: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	82,  // 136: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	87,  // 137: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	60,  // 138: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	87,  // 139: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	87,  // 140: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	63,  // 141: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	87,  // 142: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 143: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	62,  // 144: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 145: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	64,  // 146: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	145, // [145:147] is the sub-list for method output_type
+	143, // [143:145] is the sub-list for method input_type
+	143, // [143:143] is the sub-list for extension type_name
+	143, // [143:143] is the sub-list for extension extendee
+	0,   // [0:143] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6974,7 +7042,7 @@ func file_engine_api_agent_proto_init() {
 		(*EngineMessage_Recall)(nil),
 		(*EngineMessage_Backups)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[20].OneofWrappers = []any{
+	file_engine_api_agent_proto_msgTypes[21].OneofWrappers = []any{
 		(*Ask_Traffic)(nil),
 		(*Ask_Check)(nil),
 		(*Ask_Image)(nil),
@@ -6995,15 +7063,15 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Cleanup)(nil),
 		(*Ask_RegistryLogin)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[30].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[53].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[31].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[54].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   75,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1338,9 +1338,11 @@ type NodeFacts struct {
 	Executable       string                 `protobuf:"bytes,15,opt,name=executable,proto3" json:"executable,omitempty"` // path of orch
 	Gpus             *uint32                `protobuf:"varint,16,opt,name=gpus,proto3,oneof" json:"gpus,omitempty"`      // unset: unknown
 	// The newest command set that the agent knows. Agents of sets up to 10 don't report it: see state.AgentSet.
-	CommandSet    uint32     `protobuf:"varint,17,opt,name=command_set,json=commandSet,proto3" json:"command_set,omitempty"`
-	Restic        string     `protobuf:"bytes,18,opt,name=restic,proto3" json:"restic,omitempty"`     // its version, such as "0.14.0"; empty: the host has none
-	Symptoms      []*Symptom `protobuf:"bytes,19,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // sorted by service
+	CommandSet uint32     `protobuf:"varint,17,opt,name=command_set,json=commandSet,proto3" json:"command_set,omitempty"`
+	Restic     string     `protobuf:"bytes,18,opt,name=restic,proto3" json:"restic,omitempty"`     // its version, such as "0.14.0"; empty: the host has none
+	Symptoms   []*Symptom `protobuf:"bytes,19,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // sorted by service
+	// The folders that tasks mount read-only and that have had files on this node, each as its FolderHash, sorted.
+	FilledFolders []uint64 `protobuf:"fixed64,20,rep,packed,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1504,6 +1506,13 @@ func (x *NodeFacts) GetRestic() string {
 func (x *NodeFacts) GetSymptoms() []*Symptom {
 	if x != nil {
 		return x.Symptoms
+	}
+	return nil
+}
+
+func (x *NodeFacts) GetFilledFolders() []uint64 {
+	if x != nil {
+		return x.FilledFolders
 	}
 	return nil
 }
@@ -7196,7 +7205,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\brepeated\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\brepeated\"I\n" +
 	"\rPublicAddress\x12\x18\n" +
 	"\x04host\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04host\x12\x1e\n" +
-	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xa4\x05\n" +
+	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xd5\x05\n" +
 	"\tNodeFacts\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
 	"\x02os\x18\x02 \x01(\tR\x02os\x12\x12\n" +
@@ -7221,7 +7230,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vcommand_set\x18\x11 \x01(\rB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\n" +
 	"commandSet\x12 \n" +
 	"\x06restic\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x06restic\x126\n" +
-	"\bsymptoms\x18\x13 \x03(\v2\x10.orch.v1.SymptomB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\bsymptomsB\a\n" +
+	"\bsymptoms\x18\x13 \x03(\v2\x10.orch.v1.SymptomB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\bsymptoms\x12/\n" +
+	"\x0efilled_folders\x18\x14 \x03(\x06B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\rfilledFoldersB\a\n" +
 	"\x05_gpus\"\x9d\x03\n" +
 	"\n" +
 	"PlaneFacts\x12\x14\n" +

@@ -80,6 +80,7 @@ func (b builder) fullAssignment(t *api.Task) *api.Assignment {
 	b.addFilesAndRights(as, svc, names, declared.GetCommand())
 	b.addNetworks(as, svc, t)
 	b.addVolumes(as, svc, names)
+	b.addFilledFolders(as, t)
 	return as
 }
 

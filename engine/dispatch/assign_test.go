@@ -213,3 +213,24 @@ func TestOldVersionKeepsItsDeclarations(t *testing.T) {
 	}
 	require.Equal(t, []string{"data-2", "own", "lan", "conf", "pw"}, got)
 }
+
+func TestATaskLearnsWhichOfItsFoldersHaveFilesElsewhere(t *testing.T) {
+	w := newFed(t, "a")
+	facts := &api.NodeFacts{FilledFolders: []uint64{api.FolderHash("s//srv/geo")}}
+	require.NoError(t, w.NodeUp(&api.Node{Id: "b", Name: "n2", Facts: facts}))
+	for stack, want := range map[string]int{"s": 1, "other": 0} {
+		web := service("web", "x", "a")
+		for _, source := range []string{"/srv/geo/", "/srv/empty"} {
+			mount := &api.Mount{Type: api.MountBind, Source: source, Target: source, ReadOnly: true, Create: true}
+			web.Task.Mounts = append(web.Task.Mounts, mount)
+		}
+		w.deploy(stack, web)
+		w.settle()
+		v := w.State.View()
+		folders := Assignment(v, nil, v.Task(stack+"/web.1#1")).FilledFolders
+		require.Len(t, folders, want)
+		for _, folder := range folders {
+			require.Equal(t, "/srv/geo on n2", folder.Path+" on "+folder.Node)
+		}
+	}
+}
