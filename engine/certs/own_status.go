@@ -23,38 +23,58 @@ func (o *Own) Status(
 	r *api.RouteSpec, name string, declared []*api.SecretSpec, now time.Time,
 ) *api.OwnCertificateStatus {
 	s := &api.OwnCertificateStatus{}
-	add := func(kind, text, advice string) {
-		s.Problems = append(s.Problems, &api.OwnCertificateProblem{Kind: kind, Text: text, Advice: advice})
-	}
 	pair, _ := o.Served(r)
-	renewal := o.replaceAdvice(r, declared, r.Certificate, "a new certificate")
+	var unusable *api.OwnCertificateProblem
 	if _, err := o.Read(DeclaredPair(r)); err != nil {
-		consequence := "so the route has no certificate"
-		if pair != nil {
-			consequence = "so the last good pair is still served"
-		}
-		renewal = o.RepairAdvice(r, declared, err) // the secret may have the new certificate already
-		add(api.OwnCertificateUnusable, err.Error()+", "+consequence, renewal)
+		unusable = o.unusableProblem(r, declared, err, now)
+		s.Problems = append(s.Problems, unusable)
 	}
 	if pair == nil {
 		return s
 	}
+	add := func(kind, text, remedy string) {
+		p := &api.OwnCertificateProblem{
+			Kind: kind, Text: "its certificate " + text, Advice: o.replaceAdvice(r, declared, r.Certificate, remedy),
+		}
+		if unusable != nil { // the secret may have a better certificate already, which only lacks its key
+			p.Text = "the certificate that is still served " + text
+			p.Advice = unusable.Advice
+		}
+		s.Problems = append(s.Problems, p)
+	}
 	leaf := pair.Leaf
 	s.ExpiresAt = timestamppb.New(leaf.NotAfter)
-	if !pair.Covers(name) {
-		add(api.OwnCertificateOtherNames, fmt.Sprintf("its certificate doesn't cover %s: %s", name, namesText(leaf)),
-			o.replaceAdvice(r, declared, r.Certificate, "a certificate for all hostnames of the route"))
+	if f := nameFault(pair, name); f != nil {
+		add(api.OwnCertificateOtherNames, f.text, f.remedy)
 	}
-	switch {
+	switch f := timeFault(pair, now); {
 	case now.After(leaf.NotAfter):
-		add(api.OwnCertificateExpired, "its certificate expired on "+minuteText(leaf.NotAfter), renewal)
-	case now.Before(leaf.NotBefore):
-		add(api.OwnCertificatePremature, "its certificate isn't valid before "+minuteText(leaf.NotBefore),
-			o.replaceAdvice(r, declared, r.Certificate, "a certificate that is valid now"))
+		add(api.OwnCertificateExpired, f.text, f.remedy)
+	case f != nil:
+		add(api.OwnCertificatePremature, f.text, f.remedy)
 	case isExpiring(leaf, now):
-		add(api.OwnCertificateExpiring, "its certificate expires on "+minuteText(leaf.NotAfter), renewal)
+		add(api.OwnCertificateExpiring, "expires on "+minuteText(leaf.NotAfter), "a new certificate")
 	}
 	return s
+}
+
+// unusableProblem describes a route's declared pair, for which Read has returned the error.
+func (o *Own) unusableProblem(
+	r *api.RouteSpec, declared []*api.SecretSpec, err error, now time.Time,
+) *api.OwnCertificateProblem {
+	consequence := "so the route has no certificate"
+	if pair, _ := o.Served(r); pair != nil {
+		consequence = "so the previous pair is still served"
+	}
+	p := &api.OwnCertificateProblem{
+		Kind: api.OwnCertificateUnusable, Text: err.Error() + ", " + consequence,
+		Advice: o.RepairAdvice(r, declared, err),
+	}
+	if f := o.waitingFault(r, now); f != nil { // its key would only make things worse
+		p.Text += fmt.Sprintf("; also, the certificate in secret %q %s", r.Certificate, f.text)
+		p.Advice = o.replaceAdvice(r, declared, r.Certificate, f.remedy)
+	}
+	return p
 }
 
 // isExpiring reports whether a certificate should have been replaced by now. One that only lasts for days is usually

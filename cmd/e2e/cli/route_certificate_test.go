@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"regexp"
 	"testing"
 	"time"
 
@@ -73,7 +74,7 @@ func TestRenewalOfAnOwnCertificate(t *testing.T) {
 	awaitServed(first)
 	doctor.Healed()
 
-	const keeps = "so the last good pair is still served"
+	const keeps = "so the previous pair is still served"
 	e2e.Says(t, c.Orch("secret", "rotate", "a.crt", "--from", "2.crt", "--dry-run"), keeps)
 	e2e.Says(t, c.Orch("secret", "rotate", "a.crt", "--from", "2.crt"), keeps, "orch secret rotate a.key --from FILE")
 	e2e.Says(t, c.Orch("route", "ls"), keeps)
@@ -89,7 +90,27 @@ func TestRenewalOfAnOwnCertificate(t *testing.T) {
 
 	e2e.Says(t, c.Orch("secret", "rotate", "a.key", "--from", "3.pem"), keeps, "orch secret rotate a.crt --from FILE")
 	awaitServed(second)
-	c.Orch("secret", "rotate", "a.crt", "--from", "3.pem")
+	refusal, err := c.Command("secret", "rotate", "a.crt", "--from", "3.pem").CombinedOutput()
+	require.Error(t, err)
+	e2e.Says(t, string(refusal), "would stop working", "doesn't cover shop.test", `tls = "internal"`)
+
+	// A certificate that waits for its key is judged at once, and the key is refused.
+	c.Orch("secret", "rotate", "a.key", "--from", "2.key")
+	const otherName = `the certificate in secret "a.crt" doesn't cover shop.test`
+	const replaceIt = "orch secret rotate a.crt --from FILE"
+	e2e.Says(t, c.Orch("secret", "rotate", "a.crt", "--from", "3.crt"), keeps, otherName, replaceIt)
+	e2e.Says(t, c.Orch("route", "ls"), otherName)
+	doctor.Finds(otherName, replaceIt)
+	refusal, err = c.Command("secret", "rotate", "a.key", "--from", "3.key").CombinedOutput()
+	require.Error(t, err)
+	e2e.Says(t, string(refusal), otherName, replaceIt)
+	awaitServed(second)
+
+	// The refusal's way to that pair works.
+	internal := regexp.MustCompile(`cert\(.*True\)\)`).ReplaceAllString(ownCertificatePlaybook, `"internal"`)
+	c.Orch("deploy", c.Write("shop.star", internal))
+	c.Orch("secret", "rotate", "a.key", "--from", "3.key")
+	c.Orch("deploy", c.Write("shop.star", ownCertificatePlaybook))
 	awaitServed(third)
 	doctor.Finds("doesn't cover shop.test: it is for other.test", "its certificate expires on")
 	e2e.Says(t, c.Orch("route", "ls"), "doesn't cover shop.test", "expires on")

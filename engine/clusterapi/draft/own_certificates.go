@@ -13,8 +13,8 @@ import (
 	"orch/engine/state"
 )
 
-// settleOwnCertificates gives each route whose cert() is no usable pair the last good one, and warns of what is wrong.
-// It needs the digests of the routes' secrets.
+// settleOwnCertificates gives each route whose cert() is no usable pair the last good one, refuses a pair that would
+// break a working route, and warns of what is wrong. It needs the digests of the routes' secrets.
 func (b *Builder) settleOwnCertificates(v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
 	own := &certs.Own{View: v, Stack: stack.Name, Open: b.Key.Open, Unstored: d.newSecrets}
@@ -37,6 +37,9 @@ func (b *Builder) settleOwnCertificates(v state.View, old *api.StackSpec, d *Dra
 				return refusal(Blocked, spec.Problem{Origin: r.Origin, Text: fmt.Sprintf(
 					"route %q would stop working, as %v: %s", r.Host, err, own.RepairAdvice(r, stack.Secrets, err))})
 			}
+		}
+		if err := d.checkReplacedPairs(own, running, r); err != nil {
+			return err
 		}
 		if d.hasNewContent || unchanged == nil {
 			d.warnOfOwnCertificate(own, r)
@@ -65,20 +68,49 @@ func withSamePair(running []*api.RouteSpec, r *api.RouteSpec) *api.RouteSpec {
 // lastGoodPair returns what is served now for a route's host name, or else from its secrets, as for a route that is
 // added in the middle of a renewal. It returns nil if there is nothing.
 func lastGoodPair(own *certs.Own, running []*api.RouteSpec, r *api.RouteSpec) *api.CertificatePair {
-	var ofSameSecrets *api.CertificatePair
+	if pair, secrets := servedFor(own, running, r.Host); pair != nil {
+		return proto.CloneOf(secrets)
+	}
 	for _, o := range running {
-		pair, secrets := own.Served(o)
-		if pair == nil {
-			continue
-		}
-		if slices.Contains(spec.RouteNames(o), r.Host) {
+		if pair, secrets := own.Served(o); pair != nil && o.Certificate == r.Certificate && o.Key == r.Key {
 			return proto.CloneOf(secrets)
 		}
-		if ofSameSecrets == nil && o.Certificate == r.Certificate && o.Key == r.Key {
-			ofSameSecrets = proto.CloneOf(secrets)
+	}
+	return nil
+}
+
+// servedFor returns the pair that is served now for a host name, and its secrets. It returns nil if there is none.
+func servedFor(own *certs.Own, running []*api.RouteSpec, name string) (*certs.Pair, *api.CertificatePair) {
+	for _, o := range running {
+		if !slices.Contains(spec.RouteNames(o), name) {
+			continue
+		}
+		if pair, secrets := own.Served(o); pair != nil {
+			return pair, secrets
 		}
 	}
-	return ofSameSecrets
+	return nil, nil
+}
+
+// checkReplacedPairs refuses a route's pair if clients would reject it for a host name whose present pair they accept.
+func (d *Draft) checkReplacedPairs(own *certs.Own, running []*api.RouteSpec, r *api.RouteSpec) error {
+	for _, name := range spec.RouteNames(r) {
+		served, _ := servedFor(own, running, name)
+		if served == nil {
+			continue
+		}
+		worse := own.Regression(r, name, served, d.Release.Spec.Secrets, time.Now())
+		if worse == nil {
+			continue
+		}
+		if worse.IsOutage {
+			return refusal(Blocked, spec.Problem{Origin: r.Origin, Text: fmt.Sprintf(
+				"route %q would stop working, as %s; %s. If you do want to serve that certificate, first deploy the "+
+					`route with tls = "internal", and then with cert() again`, name, worse.Text, worse.Advice)})
+		}
+		d.warnOfRoute(r, worse.Text, worse.Advice)
+	}
+	return nil
 }
 
 // replacesWorkingRoute reports whether a route's host name is served now without a cert() of this stack. There is no
@@ -102,10 +134,14 @@ func replacesWorkingRoute(running []*api.RouteSpec, r *api.RouteSpec) bool {
 func (d *Draft) warnOfOwnCertificate(own *certs.Own, r *api.RouteSpec) {
 	for _, name := range spec.RouteNames(r) {
 		for _, p := range own.Status(r, name, d.Release.Spec.Secrets, time.Now()).Problems {
-			text := fmt.Sprintf("warning: route %s: %s; %s", r.Host, p.Text, p.Advice)
-			if !slices.Contains(d.Warnings, text) {
-				d.warn(text)
-			}
+			d.warnOfRoute(r, p.Text, p.Advice)
 		}
+	}
+}
+
+func (d *Draft) warnOfRoute(r *api.RouteSpec, problem, advice string) {
+	text := fmt.Sprintf("warning: route %s: %s; %s", r.Host, problem, advice)
+	if !slices.Contains(d.Warnings, text) {
+		d.warn(text)
 	}
 }

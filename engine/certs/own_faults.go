@@ -1,0 +1,134 @@
+package certs
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// maxClockSkew is how far a CA's clock may be ahead of the engine's, so that a new certificate isn't valid yet.
+const maxClockSkew = 5 * time.Minute
+
+// fault is a reason why clients reject a certificate, whatever its key is.
+type fault struct {
+	text   string // continues a sentence that starts with the certificate
+	remedy string // what its secret needs instead
+}
+
+func nameFault(p *Pair, name string) *fault {
+	if p.Covers(name) {
+		return nil
+	}
+	return &fault{
+		fmt.Sprintf("doesn't cover %s: %s", name, namesText(p.Leaf)), "a certificate for all hostnames of the route",
+	}
+}
+
+func timeFault(p *Pair, now time.Time) *fault {
+	if now.After(p.Leaf.NotAfter) {
+		return &fault{"expired on " + minuteText(p.Leaf.NotAfter), "a new certificate"}
+	}
+	if now.Add(maxClockSkew).Before(p.Leaf.NotBefore) {
+		return &fault{"isn't valid before " + minuteText(p.Leaf.NotBefore), "a certificate that is valid now"}
+	}
+	return nil
+}
+
+// chainFault finds an intermediate that is missing. Nobody knows which roots the clients have, so the only evidence is
+// the chain that has been served so far, which may be nil.
+func chainFault(p, previous *Pair) *fault {
+	if previous == nil {
+		return nil
+	}
+	isIssuer := func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, p.Leaf.RawIssuer) }
+	for _, der := range p.Chain {
+		c, err := x509.ParseCertificate(der)
+		if err != nil || isIssuer(c) { // one that Go can't read may be the issuer
+			return nil
+		}
+	}
+	for _, der := range previous.Chain {
+		c, err := x509.ParseCertificate(der)
+		if err == nil && isIssuer(c) && !bytes.Equal(c.RawSubject, c.RawIssuer) {
+			return &fault{
+				fmt.Sprintf("lacks its intermediate %q, which the previous chain has", c.Subject),
+				"the full chain, such as fullchain.pem",
+			}
+		}
+	}
+	return nil
+}
+
+// firstFault returns why clients would reject a pair for one of some host names, or nil. previous may be nil.
+func firstFault(p, previous *Pair, names []string, now time.Time) *fault {
+	for _, name := range names {
+		if f := nameFault(p, name); f != nil {
+			return f
+		}
+	}
+	return cmp.Or(timeFault(p, now), chainFault(p, previous))
+}
+
+// Regression is what gets worse for a host name if a route's declared pair replaces the one that is served.
+type Regression struct {
+	Text, Advice string
+	// IsOutage is set if clients accept the pair that is served. Otherwise they are no worse off.
+	IsOutage bool
+}
+
+// Regression compares a route's declared pair with the one that is served for one of its host names. It returns nil if
+// the declared one is unusable, or has no fault that the other lacks. declared has the secrets of the stack.
+func (o *Own) Regression(
+	r *api.RouteSpec, name string, served *Pair, declared []*api.SecretSpec, now time.Time,
+) *Regression {
+	pair, err := o.Read(DeclaredPair(r))
+	if err != nil {
+		return nil
+	}
+	isAccepted := firstFault(served, nil, []string{name}, now) == nil
+	f := chainFault(pair, served)
+	if isAccepted {
+		f = firstFault(pair, served, []string{name}, now)
+	}
+	if f == nil {
+		return nil
+	}
+	return &Regression{
+		Text:     fmt.Sprintf("the certificate in secret %q %s", r.Certificate, f.text),
+		Advice:   o.replaceAdvice(r, declared, r.Certificate, f.remedy),
+		IsOutage: isAccepted,
+	}
+}
+
+// waitingFault returns why clients would reject the certificate of an unusable pair even with its key, or nil.
+func (o *Own) waitingFault(r *api.RouteSpec, now time.Time) *fault {
+	served, secrets := o.Served(r)
+	digest := r.Digests[r.Certificate]
+	if secrets.GetCertificateDigest() == digest {
+		return nil // it is the key that waits, and this certificate is about to be replaced
+	}
+	file, err := o.content(r.Certificate, digest)
+	if err != nil {
+		return nil
+	}
+	certificates, unreadable := certificatesIn(file)
+	// Without the key, the leaf is the certificate that has issued none of the others.
+	i := slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return !hasIssuedAny(c, certificates) })
+	if i < 0 {
+		return nil
+	}
+	waiting := &Pair{Leaf: certificates[i], Chain: append(orderChain(certificates[i], certificates), unreadable...)}
+	return firstFault(waiting, served, spec.RouteNames(r), now)
+}
+
+func hasIssuedAny(issuer *x509.Certificate, all []*x509.Certificate) bool {
+	return slices.ContainsFunc(all, func(c *x509.Certificate) bool {
+		return !c.Equal(issuer) && bytes.Equal(c.RawIssuer, issuer.RawSubject)
+	})
+}
