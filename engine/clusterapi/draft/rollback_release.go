@@ -63,8 +63,12 @@ func releaseBefore(v state.View, st *api.Stack, change *api.Release) (uint64, er
 		}
 		return original, nil
 	}
-	return 0, refusal(Blocked, fmt.Errorf("stack %q has no release before %d that succeeded and differs from it: "+
-		"there is nothing to roll back to", st.Name, olderThan))
+	sameAs := ""
+	if olderThan != st.Release {
+		sameAs = fmt.Sprintf(", which is the same as release %d apart from restarts, scaling and secrets", olderThan)
+	}
+	return 0, refusal(Blocked, fmt.Errorf("stack %q is at release %d%s, and has no older version that succeeded: "+
+		"there is nothing to roll back to", st.Name, st.Release, sameAs))
 }
 
 // wasAborted reports whether a release was undone before it succeeded.

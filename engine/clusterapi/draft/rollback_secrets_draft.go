@@ -65,8 +65,12 @@ func (s secretRollback) noteKept(d *Draft, target *api.Release) {
 			continue
 		}
 		if why := s.whyStays(sec); why != "" {
-			notes = append(notes, fmt.Sprintf("Secret %s differs from release %d, and can't go back: %s.",
-				sec.Name, target.Number, why))
+			note := fmt.Sprintf("Secret %s differs from release %d, and can't go back: %s.",
+				sec.Name, target.Number, why)
+			if isRotatedByCluster(sec, d.Release) {
+				note += fmt.Sprintf(" To give it that value again, run `orch secret rotate %s --from FILE`.", sec.Name)
+			}
+			notes = append(notes, note)
 		} else {
 			kept = append(kept, sec.Name)
 		}
@@ -98,14 +102,39 @@ func (s secretRollback) noteSkipped(d *Draft, target *api.Release) {
 	d.warn(text)
 }
 
-// explainRefusal adds to the error of a rollback without a target that --secrets would find one.
+// explainRefusal adds to the error of a rollback without a target how a change to secrets can be undone.
 func (s secretRollback) explainRefusal(err error) error {
-	skipped, before := s.changeOfAnySecret()
-	if skipped == nil {
-		return err
+	if skipped, before := s.changeOfAnySecret(); skipped != nil {
+		err = refusal(Blocked, fmt.Errorf("%w. %s; to undo that, run `%s`",
+			err, s.describeChange(skipped), s.commandWithSecrets(before)))
 	}
-	return refusal(Blocked, fmt.Errorf("%w. %s; to undo that, run `%s`",
-		err, s.describeChange(skipped), s.commandWithSecrets(before)))
+	if name, before := s.lastChangedClusterSecret(); name != "" {
+		err = refusal(Blocked, fmt.Errorf("%w. Secret %s has changed since release %d, and can't go back, because it "+
+			"belongs to the cluster. To give it an earlier value, run `orch secret rotate %[2]s --from FILE`",
+			err, name, before.Number))
+	}
+	return err
+}
+
+// lastChangedClusterSecret returns the name of the cluster secret that has changed last, and the newest release that
+// has another value of it. The name is "" if none has changed.
+func (s secretRollback) lastChangedClusterSecret() (name string, before *api.Release) {
+	releases := s.standingReleases()
+	for _, r := range releases {
+		for _, sec := range s.secretsOf(r) {
+			if isRotatedByCluster(sec, releases[0]) && sec.Digest != digestIn(releases[0], sec.Name) {
+				return sec.Name, r
+			}
+		}
+	}
+	return "", nil
+}
+
+// isRotatedByCluster reports whether a secret of an earlier release belongs to the cluster, and rotating it there would
+// reach the stack as a later release declares it.
+func isRotatedByCluster(earlier *api.SecretSpec, later *api.Release) bool {
+	now := spec.Find(later.Spec.GetSecrets(), earlier.Name)
+	return spec.IsClusterSecret(earlier) && spec.IsClusterSecret(now) && !now.Fixed
 }
 
 // changeOfAnySecret returns the release that a rollback with --secrets would undo and its predecessor, if that release

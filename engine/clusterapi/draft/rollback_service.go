@@ -37,8 +37,8 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 		}
 	}
 	return nil, refusal(Blocked, fmt.Errorf(
-		"no release before %d that succeeded has a different version of %s: there is nothing to "+
-			"roll back to", origin, id))
+		"stack %q is at release %d, and service %s has no older version that succeeded: there is nothing to "+
+			"roll back to", svc.Stack, v.Stack(svc.Stack).Release, svc.Name))
 }
 
 // targetOfRetry returns the target for a service whose last rollback is in progress or has failed, or nil.
