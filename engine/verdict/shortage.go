@@ -121,14 +121,16 @@ func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 
 // describeStart says why the latest of a slot's tasks isn't ready yet. The task before it may explain that better.
 func describeStart(latest *api.Task, tasks []*api.Task) string {
-	previous := state.Latest(tasks[:slices.Index(tasks, latest)])
-	isStopping := state.Live(previous) && !state.Wanted(previous)
+	earlier := tasks[:slices.Index(tasks, latest)]
+	previous := state.Latest(earlier)
+	// The task that stops needn't be the previous one: that may be of a superseded release, and have never started.
+	stopping := slices.IndexFunc(earlier, func(t *api.Task) bool { return state.Live(t) && !state.Wanted(t) })
 	hasCrashed := previous.GetStatus().GetState() == api.TaskState_TASK_STATE_FAILED
 	switch {
 	case latest.Wait != nil:
 		return status.Reason(latest)
-	case latest.Hold && isStopping:
-		return describeStop(previous)
+	case latest.Hold && stopping >= 0:
+		return describeStop(earlier[stopping])
 	// The first crash after a time of health isn't counted in Failures, so faultOf doesn't report it.
 	case hasCrashed && previous.Version == latest.Version:
 		return api.Failure(previous, latest.SlotId+" is restarting: "+status.Reason(latest))

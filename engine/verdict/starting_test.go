@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/simulate"
 	"orch/engine/verdict"
 )
@@ -48,6 +49,20 @@ func TestAStartNamesTheOldTaskThatItWaitsFor(t *testing.T) {
 	s.Hold("shop/web.1#1", api.TaskState_TASK_STATE_STOPPED)
 	s.update()
 	require.Equal(t, "waiting for the old task shop/web.1#1 to stop", s.status().Health.Cause.GetText())
+}
+
+func TestAStartNamesTheOldTaskBehindASupersededOne(t *testing.T) {
+	s := newSite(t)
+	s.web.Replicas = 1
+	s.web.Update = &api.RolloutPolicy{Order: api.OrderStopFirst}
+	s.deploy()
+	s.Hold("shop/web.1#1", api.TaskState_TASK_STATE_STOPPED)
+	s.update()
+	s.web.Task.Env = map[string]string{"AGAIN": "1"}
+	s.deploy()
+	require.Equal(t, "waiting for the old task shop/web.1#1 to stop", s.status().Health.Cause.GetText())
+	held := s.State.View().Task("shop/web.1#3")
+	require.Equal(t, "prepared, and waiting for the task before it to stop", status.Reason(held))
 }
 
 func TestARestartNamesTheCrashBeforeIt(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 	"orch/internal/span"
 )
 
@@ -68,4 +69,31 @@ func (s *step) limitOfAllStops() (limit time.Time) {
 		}
 	}
 	return limit
+}
+
+// becauseOfStop is like because for a slot whose new task isn't created until an old one has stopped. It returns "" for
+// any other slot.
+func (s *step) becauseOfStop(slot *api.Slot) string {
+	const waits = ": its new task is waiting for the old task "
+	isStopping := func(t *api.Task) bool { return !s.view.StopLimit(t).IsZero() && !t.Unreachable }
+	awaitsSurge := state.SlotRoleOf(slot).InSurge()
+	for _, t := range s.view.TasksIn(slot.Id) {
+		if isStopping(t) {
+			return waits + Short(t.Id) + " to stop"
+		}
+		awaitsSurge = awaitsSurge || t.Wait.GetReasonPhrase().GetCode() == phrase.MaxSurge("").Code
+	}
+	if !awaitsSurge {
+		return ""
+	}
+	var first *api.Task // the stop of any task makes room, and this one has had the most time
+	for t := range s.view.EachTaskOf(s.svc.Id) {
+		if isStopping(t) && (first == nil || t.StopSince.AsTime().Before(first.StopSince.AsTime())) {
+			first = t
+		}
+	}
+	if first == nil {
+		return ""
+	}
+	return waits + Short(first.Id) + " to stop, which counts against max_surge"
 }

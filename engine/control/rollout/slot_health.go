@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"time"
 
 	"orch/engine/api"
@@ -60,7 +61,7 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 		if absence := s.absenceOf(slot); absence != nil && t == nil {
 			return s.examineAbsent(op, absence, waitsSince)
 		}
-		return s.examineUnready(op, t, waitsSince)
+		return s.examineUnready(op, slot, t, waitsSince)
 	}
 	if healthyAt := s.endOfDuration(op, state.ReadySince(t, s.now)); s.now.Before(healthyAt) {
 		return slotHealth{verdict: slotWaiting, until: healthyAt}
@@ -69,17 +70,21 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 }
 
 // examineUnready decides whether a task that isn't ready has run out of time. t is nil if it doesn't exist yet.
-func (s *step) examineUnready(op *api.Op, t *api.Task, waitsSince time.Time) slotHealth {
+func (s *step) examineUnready(op *api.Op, slot *api.Slot, t *api.Task, waitsSince time.Time) slotHealth {
 	if t.GetStatus().GetHostFaultSince() != nil {
 		return s.examineHostFault(t)
 	}
+	because := s.because(t)
+	if t == nil {
+		because = cmp.Or(s.becauseOfStop(slot), because)
+	}
 	if s.isTimeoutSuspended(t) {
-		return s.notReady(t, time.Time{})
+		return slotHealth{verdict: slotWaiting, why: "isn't ready" + because}
 	}
 	if deadline := s.readyDeadline(op, t, s.timeoutStart(op, t, waitsSince)); s.now.Before(deadline) {
-		return s.notReady(t, deadline)
+		return slotHealth{verdict: slotWaiting, why: "isn't ready" + because, until: deadline}
 	}
-	why := "wasn't ready in time" + s.because(t)
+	why := "wasn't ready in time" + because
 	if s.rollout.To.GetComposeProject() != "" && state.IsUnready(t) {
 		why += UnlikeCompose
 	}

@@ -60,6 +60,8 @@ func Reason(t *api.Task) string {
 		return phrase.Reason(t.Wait)
 	case st.GetMessage() != "" || st.GetMessagePhrase() != nil:
 		return api.Failure(phrase.Worded(t))
+	case t.Hold && t.Operation == "" && state.Wanted(t) && st.GetPreparedAt() != nil:
+		return "prepared, and waiting for the task before it to stop"
 	}
 	switch st.GetState() {
 	case api.TaskState_TASK_STATE_PENDING:

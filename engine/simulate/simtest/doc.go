@@ -47,7 +47,7 @@
 //	    handover_waits_for_every_node drain_waits_for_what_is_in_flight drain_of_what_has_no_ports
 //	    scale_down_finishes_requests scale_down_yields scale_down_yields_to_a_wake drain_keeps_assets
 //	the time for readiness begins when the old task has stopped, or should have:
-//	    long_stop long_stop_never_ends long_stop_holds_a_surge
+//	    long_stop long_stop_never_ends long_stop_holds_a_surge long_stop_of_an_earlier_release
 //	failed update: pause, continue, rollback, ratio, monitor:
 //	    failure_pauses failure_pauses_single_replica failure_continues failure_rolls_back
 //	    failure_rolls_back_late failure_ratio a_batch_fails_early rollout_times_out
