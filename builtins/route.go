@@ -312,6 +312,7 @@ func (c *call) routes(ports []*api.PortSpec) (all []*api.RouteSpec) {
 		if !ok {
 			continue
 		}
+		c.bad = c.bad || x.(*Value).bad // so that the stack doesn't report its errors again
 		r := proto.CloneOf(v.spec)
 		all = append(all, r)
 		if r.Port > 0 {
