@@ -178,6 +178,9 @@ func Effect(c *api.Change) string {
 	if c.Kept {
 		return "leaves the stack, but is kept"
 	}
+	if c.Kind == api.KindJob && c.Effect == api.EffectRollout { // a run in progress usually keeps its tasks
+		return "the next run has the new version"
+	}
 	return effects[c.Effect]
 }
 
@@ -185,10 +188,18 @@ func Effect(c *api.Change) string {
 func ChangedFields(c *api.Change) []*api.FieldChange {
 	short := func(digest string) string { return ShortDigest(strings.Trim(digest, `"`)) }
 	fields := withoutImageIDs(c.Fields)
+	// A count of 0 is absent from a spec. So is the count of a global service, which has none.
+	changesMode := slices.ContainsFunc(fields, func(f *api.FieldChange) bool { return f.Path == "mode" })
+	hasTwoCounts := c.Kind == api.KindService && c.Action == api.ChangeUpdate && !changesMode
 	for i, f := range fields {
-		if f.Path == "digest" || strings.HasSuffix(f.Path, ".digest") {
+		switch {
+		case f.Path == "digest" || strings.HasSuffix(f.Path, ".digest"):
 			fields[i] = &api.FieldChange{Path: f.Path, Old: short(f.Old), New: short(f.New), Origin: f.Origin}
-		} else {
+		case f.Path == "replicas" && hasTwoCounts:
+			fields[i] = &api.FieldChange{
+				Path: f.Path, Old: cmp.Or(f.Old, "0"), New: cmp.Or(f.New, "0"), Origin: f.Origin,
+			}
+		default:
 			fields[i] = readable(c.Kind, f)
 		}
 	}

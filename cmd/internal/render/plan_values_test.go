@@ -1,6 +1,7 @@
 package render
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -31,4 +32,22 @@ func TestPlansShowNoJSON(t *testing.T) {
 		assert.Equal(t, c.want, f.Path+": "+f.New)
 		assert.Empty(t, f.Old)
 	}
+}
+
+func TestChangesOfCountsAndJobs(t *testing.T) {
+	toNone := &api.FieldChange{Path: "replicas", Old: "1"}
+	toGlobal := &api.FieldChange{Path: "mode", Old: `"replicated"`, New: `"global"`}
+	var out strings.Builder
+	PrintChanges(&out, []*api.Change{
+		{Action: api.ChangeUpdate, Kind: api.KindService, Name: "a", Fields: []*api.FieldChange{toNone}},
+		{Action: api.ChangeUpdate, Kind: api.KindService, Name: "b", Fields: []*api.FieldChange{toGlobal, toNone}},
+		{Action: api.ChangeUpdate, Kind: api.KindJob, Name: "c", Effect: api.EffectRollout},
+	})
+	assert.Equal(t, `~ service a
+    replicas: 1 -> 0
+~ service b
+    mode: "replicated" -> "global"
+    replicas: 1 -> (none)
+~ job c (the next run has the new version)
+`, out.String())
 }
