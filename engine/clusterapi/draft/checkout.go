@@ -39,6 +39,16 @@ func recordedCheckout(v state.View, given *api.Checkout) *api.Checkout {
 	}
 }
 
+// inheritRootCommits gives a release from a shallow clone the root commits of the current one, if that is from the same
+// project. Without them, a later deployment from a fork couldn't be told from another repository. current may be nil.
+func inheritRootCommits(current, next *api.Release) {
+	now := next.Checkout
+	isInGit := now.GetSubfolder() != ""
+	if current != nil && isInGit && len(now.RootCommits) == 0 && relationOf(current, next) == sameProject {
+		now.RootCommits = slices.Clone(current.Checkout.RootCommits)
+	}
+}
+
 // Replacement is a sign that a playbook may not be meant for the stack that has its name. The zero value means none.
 type Replacement struct {
 	Text      string // whole sentences, with the way to deploy it as another stack
@@ -59,6 +69,9 @@ func replacementOf(current *api.Release, running *api.StackSpec, next *api.Relea
 	stays := func(svc *api.ServiceSpec) bool { return serviceIn(next, svc.Name) != nil }
 	removesAll := len(running.Services) > 0 && !slices.ContainsFunc(running.Services, stays)
 	relation := relationOf(current, next)
+	if relation == unknownRepository && removesAll {
+		relation = otherRepository // nothing speaks for the same project, and a wrong guess would remove all of it
+	}
 
 	text := checkoutChange(current.Checkout, next.Checkout, relation, removesAll)
 	if text == "" {
@@ -106,8 +119,10 @@ type checkoutRelation int
 const (
 	sameProject checkoutRelation = iota
 	// maybeSameRepository: they share their history, like a fork or a moved repository, but also like two projects from
-	// one template. Or they have nothing that could be compared.
+	// one template. Or the earlier one wasn't recorded.
 	maybeSameRepository
+	// unknownRepository: both are in Git, but have nothing to compare, like a shallow clone and one without a remote.
+	unknownRepository
 	otherRepository
 	otherFolder // and at least one of them isn't in Git
 )
@@ -131,8 +146,9 @@ func relationOf(current, next *api.Release) checkoutRelation {
 	sharesRoot := slices.ContainsFunc(before.RootCommits, func(id string) bool {
 		return slices.Contains(now.RootCommits, id)
 	})
-	if sharesRoot && before.Remote == now.Remote && before.Folder == now.Folder {
-		return sameProject // a repository without a remote
+	isSameLocalFolder := before.Remote == "" && now.Remote == "" && before.Folder == now.Folder
+	if sharesRoot && isSameLocalFolder {
+		return sameProject
 	}
 	hasSameCommit := next.Source.GetCommit() != "" && next.Source.GetCommit() == current.Source.GetCommit()
 	if sharesRoot || hasSameCommit {
@@ -144,7 +160,10 @@ func relationOf(current, next *api.Release) checkoutRelation {
 	if hasOtherRemote || hasOtherHistory {
 		return otherRepository
 	}
-	return maybeSameRepository
+	if isSameLocalFolder {
+		return maybeSameRepository // as before and after a repository's first commit
+	}
+	return unknownRepository
 }
 
 func describeCheckout(c *api.Checkout) string {

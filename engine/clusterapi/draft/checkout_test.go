@@ -31,7 +31,10 @@ func TestReplacement(t *testing.T) {
 		"another at the same path":    {shop, clone("/a", "host/blog", "2"), doubts, refuses},
 		"another without remotes":     {clone("/a", "", "1"), clone("/b", "", "2"), doubts, refuses},
 		"the same without a remote":   {clone("/a", "", "1"), clone("/a", "", "1"), silent, silent},
-		"nothing to compare":          {clone("/a", "", "1"), clone("/b", "host/shop"), silent, doubts},
+		"nothing to compare":          {clone("/a", "", "1"), clone("/b", "host/shop"), silent, refuses},
+		"after a shallow clone":       {clone("/a", "host/shop"), clone("/b", "", "2"), silent, refuses},
+		"at a shallow clone's path":   {clone("/a", "host/shop"), clone("/a", "", "2"), silent, refuses},
+		"after its first commit":      {clone("/a", ""), clone("/a", "", "1"), silent, doubts},
 		"another folder in it":        {shop, sibling, doubts, doubts},
 		"another env file":            {shop, staging, doubts, doubts},
 		"no env file any more":        {staging, shop, doubts, doubts},
@@ -61,4 +64,26 @@ func TestOperatorsChangesKeepTheCheckout(t *testing.T) {
 	require.Equal(t, "b", h.b.View().Release("app", 3).Checkout.GetFolder())
 	h.play("rollback -> a a k s")
 	require.Equal(t, "a", h.b.View().Release("app", 4).Checkout.GetFolder())
+}
+
+func TestAShallowCloneKeepsTheRootCommitsOfItsProject(t *testing.T) {
+	current := &api.Release{Checkout: &api.Checkout{
+		Folder: "/a", Subfolder: ".", Remote: "host/shop", RootCommits: []string{"1"},
+	}}
+	for name, c := range map[string]struct {
+		now  *api.Checkout
+		want []string
+	}{
+		"a shallow clone": {&api.Checkout{Subfolder: ".", Remote: "host/shop"}, []string{"1"}},
+		"a rewritten history": {
+			&api.Checkout{Subfolder: ".", Remote: "host/shop", RootCommits: []string{"2"}}, []string{"2"},
+		},
+		"another remote":   {&api.Checkout{Subfolder: ".", Remote: "host/blog"}, nil},
+		"no longer in Git": {&api.Checkout{Folder: "/a"}, nil},
+		"no checkout":      {nil, nil},
+	} {
+		next := &api.Release{Checkout: c.now}
+		inheritRootCommits(current, next)
+		require.Equal(t, c.want, next.Checkout.GetRootCommits(), name)
+	}
 }

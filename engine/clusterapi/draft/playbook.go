@@ -52,6 +52,9 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 		return nil, err
 	}
 	d.Release.Checkout = recordedCheckout(b.View(), req.Checkout)
+	if v := b.View(); v.Stack(d.Release.Stack) != nil {
+		inheritRootCommits(currentRelease(v, v.Stack(d.Release.Stack)), d.Release)
+	}
 	if req.NoStart {
 		if err := checkNoStart(b.View(), d.Release.Stack); err != nil {
 			return nil, err
