@@ -15,7 +15,14 @@ import (
 func (im *importer) readBuilds() {
 	built := map[string]*service{} // by the name that Compose would give its image
 	for _, s := range im.services {
-		if !s.replaced && s.keys["build"] != nil && im.readBuild(s) {
+		if s.replaced || s.keys["build"] == nil {
+			continue
+		}
+		for _, x := range listOf(mapOf(s.keys["build"])["secrets"]) { // also if orch doesn't do the build
+			name, _ := im.secretSource(x)
+			im.isUsed[definitionKey{"secrets", name}] = true
+		}
+		if im.readBuild(s) {
 			built[im.imageName(s)] = s
 		}
 	}
@@ -29,12 +36,15 @@ func (im *importer) readBuilds() {
 
 // imageName returns the name of a service's image in Compose, for comparisons.
 func (im *importer) imageName(s *service) string {
-	image := cmp.Or(im.vars.source(scalar(s.keys["image"])), im.project.Name+"-"+s.name)
+	image := cmp.Or(im.vars.source(scalar(s.keys["image"])), im.madeUpTag(s))
 	return strings.TrimSuffix(image, ":latest")
 }
 
+// madeUpTag returns the name that Compose gives the image of a service that names none.
+func (im *importer) madeUpTag(s *service) string { return im.project.Name + "-" + s.name }
+
 // readBuild sets the image of a service with a build, and reports whether orch builds it. If not, the service runs the
-// image that `docker compose build` creates, so that no file is refused for what its build needs.
+// image that `docker compose build` creates; see build_unsupported.go.
 func (im *importer) readBuild(s *service) bool {
 	hasImage := scalar(s.keys["image"]) != ""
 	if hasImage && im.valueOf(s.keys["pull_policy"]) != "build" {
@@ -46,7 +56,7 @@ func (im *importer) readBuild(s *service) bool {
 	b := im.steps.supportedBuild(s)
 	if b == nil {
 		if !hasImage {
-			s.args["image"] = im.imageParam(s, im.project.Name+"-"+s.name)
+			s.args["image"] = im.imageParam(s, im.madeUpTag(s))
 		}
 		return false
 	}
@@ -171,8 +181,6 @@ func (im *importer) buildArgs(s *service, at []string, v any) (all dict) {
 func (im *importer) buildSecrets(at []string, v any, secrets []*api.BuildSecret) (all dict) {
 	for i, x := range listOf(v) {
 		im.noteUnsupportedKeys(below(at, strconv.Itoa(i)), x)
-		name, _ := im.secretSource(x)
-		im.isUsed[definitionKey{"secrets", name}] = true
 	}
 	for _, s := range secrets {
 		c := fn("secret", text(ServiceName(s.Id)))

@@ -19,6 +19,11 @@ func (im *importer) supportedBuild(s *service) *api.BuildSpec {
 	if err != nil {
 		im.todo(at, "orch can't build the image, as %v. Until then, run `docker compose build`, and push the image "+
 			"if there are several nodes", err)
+		unsupported := UnsupportedBuild{Service: s.nameInStack, Place: im.place(at), Reason: err.Error()}
+		if scalar(s.keys["image"]) == "" {
+			unsupported.MadeUpTag = im.madeUpTag(s)
+		}
+		im.unsupported = append(im.unsupported, unsupported)
 		return nil
 	}
 	return b

@@ -47,10 +47,7 @@ func (t *Target) ChooseBuilds(
 		case slices.Contains(t.pulledFor(programs, image), image): // it is deployed, so it exists
 			choices[image] = choosePull(image)
 		default:
-			undecided.Services = append(undecided.Services, &api.ServiceSpec{
-				Name: path.Base(s.Name), Origin: s.Origin, Placement: s.Placement,
-				Task: &api.TaskSpec{Runtime: s.Task.Runtime, Image: image, Pull: s.Task.Pull},
-			})
+			undecided.Services = append(undecided.Services, imageQuery(s, s.Task.Pull))
 		}
 	}
 	if len(undecided.Services) > 0 {
@@ -71,6 +68,14 @@ func (t *Target) ChooseBuilds(
 		t.Builds[path.Base(s.Name)] = choices[s.Task.Image]
 	}
 	return nil
+}
+
+// imageQuery returns a service with only what the cluster needs to look for a program's image under a pull policy.
+func imageQuery(program *api.ServiceSpec, pull string) *api.ServiceSpec {
+	return &api.ServiceSpec{
+		Name: path.Base(program.Name), Origin: program.Origin, Placement: program.Placement,
+		Task: &api.TaskSpec{Runtime: program.Task.Runtime, Image: program.Task.Image, Pull: pull},
+	}
 }
 
 // choiceAfterLookup decides by what the cluster has found out about an image. A lookup has four results: the image

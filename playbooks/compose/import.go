@@ -56,6 +56,7 @@ type importer struct {
 	unset          []UnsetMount
 	writable       []WritableFolder
 	buildable      []string
+	unsupported    []UnsupportedBuild
 	buildVariables map[string]string
 
 	hasNotedDefaultNetwork bool

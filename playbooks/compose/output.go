@@ -20,6 +20,7 @@ type Playbook struct {
 	Writable  []WritableFolder
 	// BuildVariables has the project's values for the variables that the secrets of its builds come from.
 	BuildVariables map[string]string
+	Unsupported    []UnsupportedBuild
 }
 
 // WritableFolder is a folder of the project whose files are sent to a volume.

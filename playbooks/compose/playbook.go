@@ -63,7 +63,7 @@ func (im *importer) playbook() *Playbook {
 		Variables: im.otherVariables(),
 		Unset:     im.unset,
 		Writable:  im.writable,
-		Buildable: im.buildable, BuildVariables: im.buildVariables,
+		Buildable: im.buildable, BuildVariables: im.buildVariables, Unsupported: im.unsupported,
 	}
 	for _, profile := range im.profiles {
 		out.Profiles = append(out.Profiles, profile.name)

@@ -43,8 +43,8 @@ type Target struct {
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
 
-	// Imports run in a child process, which doesn't get unexported fields. So only ChooseBuilds, which runs in the
-	// command itself, can rely on this one.
+	// Imports run in a child process, which doesn't get unexported fields. So only ChooseBuilds and
+	// RefuseMissingImages, which run in the command itself, can rely on this one.
 	hasSucceeded bool // a release of Stack has succeeded
 
 	secrets map[string]*api.SecretSpec // of Stack, once they are needed

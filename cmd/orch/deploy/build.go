@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/build"
@@ -77,6 +78,31 @@ func chooseBuilds(
 		}
 		return found.Lookups, nil
 	})
+}
+
+// refuseMissingImages returns an error if a stack needs the image of a Compose build that orch can't do, and the
+// cluster can't get it. client may be nil.
+func refuseMissingImages(
+	ctx context.Context, client clients.Cluster, r *language.Evaluated, stack *api.StackSpec,
+) error {
+	if client == nil || r.Target().OldEngines {
+		return nil
+	}
+	lookUp := func(query *api.StackSpec) ([]*api.ImageLookup, error) {
+		found, err := clients.Call(ctx, client.FindImages, &api.FindImagesRequest{Spec: query, LookUp: true})
+		switch {
+		case connect.CodeOf(err) == connect.CodePermissionDenied:
+			return nil, nil // the caller may still be allowed to plan, and a deployment is refused anyway
+		case err != nil:
+			return nil, fmt.Errorf("cannot look for the image of service %s: %w", query.Services[0].Name, err)
+		}
+		return found.Lookups, nil
+	}
+	err := r.Target().RefuseMissingImages(stack, r.Projects.Unsupported, lookUp)
+	if missing, ok := errors.AsType[*compose.Error](err); ok {
+		return cli.Exit(1, "orch: nothing was changed, because an image is missing:\n"+missing.Error())
+	}
+	return err
 }
 
 // offersImages is the command set since which all engines offer the images of other stacks.

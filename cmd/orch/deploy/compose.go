@@ -14,8 +14,8 @@ import (
 	"orch/playbooks/compose"
 )
 
-// forCluster is evaluateFor for a deployment or its plan. It refuses the mounts whose variables are unset, and prints
-// the notes about Compose projects.
+// forCluster is evaluateFor for a deployment or its plan. It refuses the mounts whose variables are unset and the
+// images that nobody has built, and prints the notes about Compose projects.
 func forCluster(
 	cmd *cobra.Command, client clients.Cluster, in *language.ParamFlags, path string, r *language.Evaluated,
 	keep bool,
@@ -32,6 +32,9 @@ func forCluster(
 		in.NoteKept(cmd.Context(), path, r, params)
 	}
 	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
+		return nil, err
+	}
+	if err := refuseMissingImages(cmd.Context(), client, r, stack); err != nil {
 		return nil, err
 	}
 	r.Projects.PrintNotes(cmd)

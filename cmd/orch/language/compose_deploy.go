@@ -33,6 +33,7 @@ type Projects struct {
 	Buildable  []string // as in compose.Playbook
 
 	BuildVariables map[string]string // likewise
+	Unsupported    []compose.UnsupportedBuild
 }
 
 // ProjectFile is the first file of a Compose project.
@@ -49,6 +50,9 @@ type Evaluated struct {
 
 	target compose.Target // as given to EvaluateFor
 }
+
+// Target returns the cluster that the playbook was evaluated for. It is the zero value if that made no difference.
+func (r *Evaluated) Target() *compose.Target { return &r.target }
 
 // PrintNotes prints what the imports had to say.
 func (p *Projects) PrintNotes(cmd *cobra.Command) {
@@ -67,6 +71,7 @@ func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 	p.Writable = append(p.Writable, made.Writable...)
 	p.Fixed = append(p.Fixed, made.Variables...)
 	p.Buildable = append(p.Buildable, made.Buildable...)
+	p.Unsupported = append(p.Unsupported, made.Unsupported...)
 	if p.BuildVariables == nil {
 		p.BuildVariables = map[string]string{}
 	}

@@ -15,6 +15,7 @@ type imageUse struct {
 	stack, image, pull string
 	programs           []*api.ServiceSpec // at least one
 	isRefreshed        bool               // the operator has asked for its newest image with --refresh
+	asksAllNodes       bool               // instead of the first few
 }
 
 // addUse adds a program to the entry for the image that it names now.

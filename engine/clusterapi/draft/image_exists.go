@@ -19,6 +19,7 @@ func (b *Builder) LookUpImages(ctx context.Context, stack *api.StackSpec) []*api
 	}
 	nodes := b.awaitDockerNodes(ctx)
 	return mapInParallel(uses, func(use *imageUse) *api.ImageLookup {
+		use.asksAllNodes = use.pull == api.PullNever // any of them may have built it, and no registry is contacted
 		return lookupOf(use, b.askForDigest(ctx, use, nodes, mayCostPull))
 	})
 }

@@ -82,6 +82,9 @@ func (b *Builder) askForDigest(ctx context.Context, use *imageUse, nodes []*api.
 // services aren't looked at: the tag is resolved once, and all of them get the result.
 func nodesToAsk(use *imageUse, nodes []*api.Node) []*api.Node {
 	eligible := filter(nodes, func(n *api.Node) bool { return spec.Fits(use.programs[0], n) })
+	if use.asksAllNodes {
+		return eligible
+	}
 	return eligible[:min(len(eligible), maxResolvers)]
 }
 
