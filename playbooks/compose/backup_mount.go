@@ -80,12 +80,15 @@ func (im *importer) checkMountBackup(m mounted, definition any) {
 	}
 }
 
-// hostFolderAdvice says how the data in a node's folder gets into a volume of some name.
+// hostFolderAdvice says how the data in a node's folder gets into a volume of some name. The stack only starts if
+// both tar and the import succeed: tar writes a valid archive even if it can't read some of the files.
 func (im *importer) hostFolderAdvice(m mounted, volume string) string {
 	stack := StackName(im.project.Name)
 	return fmt.Sprintf("orch only backs up volumes, and %[1]s is a folder of the node. To move its data: mount "+
 		"`%[2]s:%[3]s` instead, and define `%[2]s: {%[4]s: TARGET}` under volumes at the top of the file; stop "+
-		"whatever uses the folder, as with `orch stack stop %[5]s`; deploy with `--no-start --yes`; run `tar -C "+
-		"%[6]s -c . | orch volume import %[5]s/%[2]s --yes`, with tar as root on the folder's machine; then run "+
-		"`orch stack start %[5]s`", m.value, volume, m.place.target, backupKey, stack, shellwords.Quote(m.value))
+		"whatever uses the folder, as with `orch stack stop %[5]s`; deploy with `--no-start --yes`; then run `(set -o "+
+		"pipefail; tar -C %[6]s -c . | orch volume import %[5]s/%[2]s --node NODE --yes) && orch stack start %[5]s` "+
+		"in bash, with tar as root on the folder's machine. NODE is the node that is to keep the data and run the "+
+		"service; `orch node ls` lists them",
+		m.value, volume, m.place.target, backupKey, stack, shellwords.Quote(m.value))
 }

@@ -36,7 +36,8 @@ func TestAnAnonymousVolumeHasBackups(t *testing.T) {
 }
 
 func TestABackupOfAMountNeverStartsItsServiceEmpty(t *testing.T) {
-	const advice = "tar -C ./db-data -c . | orch volume import shop/db-data --yes"
+	const advice = "`(set -o pipefail; tar -C ./db-data -c . | orch volume import shop/db-data --node NODE --yes) " +
+		"&& orch stack start shop`"
 	local := compose.Target{Local: true}
 	_, err := newDisk(t, "db-data/PG_VERSION").try(t, local, "db: "+backedUp("./db-data", "offsite"))
 	require.ErrorContains(t, err, advice)
