@@ -79,12 +79,15 @@ func (im *importer) noteBind(m mounted, d *store, deployed *api.Mount) {
 		im.problem(m.at, "%s is deployed as configs, but has outgrown them (%s): copy it into the image, or put "+
 			"it on the nodes and name its absolute path there, outside the project's folder", m.value, limit)
 	case limit != "" && !d.isProjectFolder():
-		im.note(m.at, "%s has to exist on the node, because orch can't send it along (%s): copy it there, or use a "+
-			"volume", m.value, limit)
+		im.note(m.at, "%s has to exist on the node, because orch can't send it along (%s): %s",
+			m.value, limit, nodePathAdvice)
 	default:
-		im.note(m.at, "%s has to exist on the node: copy it there, or use a volume", m.value)
+		im.note(m.at, "%s has to exist on the node: %s", m.value, nodePathAdvice)
 	}
 }
+
+const nodePathAdvice = "copy it there, or use a volume; if only one node has it, keep the service there with " +
+	"`deploy: {placement: {constraints: [node.hostname == NODE]}}`"
 
 // limitOf returns the limit that keeps a file or folder from becoming configs, or "".
 func limitOf(f *Found) string {

@@ -122,7 +122,7 @@ func TestKindsOfNewMounts(t *testing.T) {
 		{"./data:/x", "/x", "bind ./data", "volume data", "replaces the folder"},
 		{"./state:/x", "/x", "bind ./state", "volume state", "has the files of ./state"},
 		{"./Caddyfile:/x", "/x", "bind ./Caddyfile", "config Caddyfile rw", "is lost when it is replaced"},
-		{"./app.db:/x", "/x", "bind ./app.db", "bind ./app.db", "has to exist on the node"},
+		{"./app.db:/x", "/x", "bind ./app.db", "bind ./app.db", "constraints: [node.hostname == NODE]"},
 		{"./src:/x", "/x", "bind ./src", "volume src", "add :ro"},
 		{string(d) + ":/x", "/x", "bind .", "bind .", "has to exist on the node"},
 		{"./a.conf:/x:ro, ../a.conf:/y:ro", "/x", "config a.conf", "config a.conf", ""},
