@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -38,7 +39,7 @@ func nearest(v state.View, noun, name string) string {
 	case "stack":
 		known = spec.Names(v.Stacks())
 	case "service":
-		return nearestService(v, name)
+		return cmp.Or(nearestService(v, name), nearestSidecar(v, name))
 	case "job":
 		if near := nearestService(v, name); v.Service(near).GetSpec().GetMode() == api.ModeJob {
 			return near

@@ -9,9 +9,10 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/spelling"
 )
 
-// A Compose service with `network_mode: service:NAME` is a sidecar of NAME, but users still call it by its own name.
+// A Compose service with `network_mode: service:NAME` is a sidecar of NAME, but its users still use its own name.
 
 // servicesWithSidecar returns the ids of the services that have a sidecar, which id names as if it were a service. It
 // returns none if a service has that id.
@@ -27,6 +28,19 @@ func servicesWithSidecar(v state.View, id string) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// nearestSidecar returns the most similar sidecar in the stack of a service's id, in the form of such an id, or "".
+func nearestSidecar(v state.View, id string) string {
+	stack, name, _ := strings.Cut(id, "/")
+	var known []string
+	for _, svc := range v.ServicesOf(stack) {
+		known = append(known, spec.Names(svc.Spec.GetTask().GetSidecars())...)
+	}
+	if near := spelling.Nearest(name, known); near != "" {
+		return spec.ServiceID(stack, near)
+	}
+	return ""
 }
 
 // resolveSidecarLogs turns a request for the logs of a sidecar into one for its service, and returns a function that
