@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume"
@@ -38,13 +39,22 @@ func findSubject(v state.View, id string) (*subject, error) {
 	case s.isCluster():
 		return nil, refuse(state.NotFound, "the cluster has no backup target; add one with `orch backup target add`")
 	case len(v.Copies(id)) > 0:
-		return nil, refuse(state.NotFound, "volume %q has no backups; declare them in its playbook with "+
-			"`backup = backup(TARGET)`, see `orch doc backup`", id)
+		stack := v.Copies(id)[0].Stack()
+		return nil, refuse(state.NotFound, "volume %q has no backups; %s", id, howToDeclare(v, stack))
 	}
 	if near := spelling.Nearest(id, v.BackupSubjects("")); near != "" && near != id {
 		return nil, refuse(state.NotFound, "there is no volume %q with backups; did you mean %q?", id, near)
 	}
 	return nil, refuse(state.NotFound, "there is no volume %q with backups; `orch backup ls` lists them", id)
+}
+
+// howToDeclare says how the volumes of a stack get backups, in the language of the file that it was deployed from.
+func howToDeclare(v state.View, stack string) string {
+	if v.ReleaseInForce(stack).GetSpec().GetLabels()[spec.ComposeLabel] != "" {
+		return "declare them in its Compose file with `x-orch-backup: TARGET` in a volume's definition, or in the " +
+			"long syntax of a folder's mount"
+	}
+	return "declare them in its playbook with `backup = backup(TARGET)`, see `orch doc backup`"
 }
 
 // findNode returns the node that --node means, or nil without that flag.

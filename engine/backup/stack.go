@@ -21,8 +21,7 @@ func findStack(v state.View, name string) ([]*track, error) {
 		return tracks, nil
 	}
 	if v.ReleaseInForce(name) != nil {
-		return nil, refuse(state.NotFound, "stack %q has no volume with backups; declare them in its playbook with "+
-			"`backup = backup(TARGET)`, see `orch doc backup`", name)
+		return nil, refuse(state.NotFound, "stack %q has no volume with backups; %s", name, howToDeclare(v, name))
 	}
 	return nil, refuse(state.NotFound, "stack %q isn't deployed; a volume is written as STACK/VOLUME, and "+
 		"`orch backup ls` lists those with backups", name)
