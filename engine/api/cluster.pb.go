@@ -1227,8 +1227,11 @@ type ApplyRequest struct {
 	Checkout *Checkout `protobuf:"bytes,19,opt,name=checkout,proto3" json:"checkout,omitempty"`
 	// Instead of that warning or refusal, nothing is changed, and the response has `replacement`.
 	GuardCheckout bool `protobuf:"varint,20,opt,name=guard_checkout,json=guardCheckout,proto3" json:"guard_checkout,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// If the release changes a password that its database may not have, nothing is changed, and the response has
+	// `lockouts`. Engines before command set 14 ignore it.
+	GuardPasswords bool `protobuf:"varint,21,opt,name=guard_passwords,json=guardPasswords,proto3" json:"guard_passwords,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1394,6 +1397,13 @@ func (x *ApplyRequest) GetGuardCheckout() bool {
 	return false
 }
 
+func (x *ApplyRequest) GetGuardPasswords() bool {
+	if x != nil {
+		return x.GuardPasswords
+	}
+	return false
+}
+
 type ApplyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -1414,6 +1424,7 @@ type ApplyResponse struct {
 	Pace          string                 `protobuf:"bytes,16,opt,name=pace,proto3" json:"pace,omitempty"`                            // of a rollback, as in Release
 	Detached      []*DetachedData        `protobuf:"bytes,18,rep,name=detached,proto3" json:"detached,omitempty"`                    // as in Plan; only Apply measures sizes
 	Replacement   string                 `protobuf:"bytes,19,opt,name=replacement,proto3" json:"replacement,omitempty"`              // with `unconfirmed`: why the playbook may not be meant for this stack
+	Lockouts      []string               `protobuf:"bytes,20,rep,name=lockouts,proto3" json:"lockouts,omitempty"`                    // with `unconfirmed`: the passwords whose change may lock clients out of a database
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1572,6 +1583,13 @@ func (x *ApplyResponse) GetReplacement() string {
 		return x.Replacement
 	}
 	return ""
+}
+
+func (x *ApplyResponse) GetLockouts() []string {
+	if x != nil {
+		return x.Lockouts
+	}
+	return nil
 }
 
 // ResolvedImage is an image tag and its digest at the time of a release.
@@ -12674,7 +12692,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
 	"awaitsData\x12\x16\n" +
-	"\x06advice\x18\a \x01(\tR\x06advice\"\x8a\x05\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\"\xb3\x05\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -12697,7 +12715,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\arefresh\x18\x11 \x03(\tR\arefresh\x12\x14\n" +
 	"\x05prune\x18\x12 \x03(\tR\x05prune\x12-\n" +
 	"\bcheckout\x18\x13 \x01(\v2\x11.orch.v1.CheckoutR\bcheckout\x12%\n" +
-	"\x0eguard_checkout\x18\x14 \x01(\bR\rguardCheckout\"\x8b\x05\n" +
+	"\x0eguard_checkout\x18\x14 \x01(\bR\rguardCheckout\x12'\n" +
+	"\x0fguard_passwords\x18\x15 \x01(\bR\x0eguardPasswords\"\xa7\x05\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -12718,7 +12737,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x12\n" +
 	"\x04pace\x18\x10 \x01(\tR\x04pace\x121\n" +
 	"\bdetached\x18\x12 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\x12 \n" +
-	"\vreplacement\x18\x13 \x01(\tR\vreplacement\"\x8d\x01\n" +
+	"\vreplacement\x18\x13 \x01(\tR\vreplacement\x12\x1a\n" +
+	"\blockouts\x18\x14 \x03(\tR\blockouts\"\x8d\x01\n" +
 	"\rResolvedImage\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1a\n" +
 	"\bresolved\x18\x02 \x01(\tR\bresolved\x12\x12\n" +

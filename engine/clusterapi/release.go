@@ -61,8 +61,12 @@ func (s *Server) Apply(
 	if r.Msg.GuardCheckout && !r.Msg.Replace {
 		replacement = d.Replacement(s.Store.View()).Text
 	}
-	if asksAboutReverts || asksAboutData || replacement != "" {
+	asksAboutPasswords := len(d.Lockouts) > 0 && r.Msg.GuardPasswords
+	if asksAboutReverts || asksAboutData || asksAboutPasswords || replacement != "" {
 		out := previewOf(d)
+		if asksAboutPasswords {
+			out.Lockouts = d.Lockouts
+		}
 		out.Reverts, out.Detached, out.Replacement = reverts, detached, replacement
 		out.SpecHash = d.Hash() // lets the next request insist on the spec that the operator was asked about
 		if !r.Msg.GuardData {   // an older client only shows this list

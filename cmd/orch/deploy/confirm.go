@@ -13,12 +13,15 @@ import (
 	"orch/engine/clusterapi/draft"
 )
 
-// confirm asks whether a release may replace another project's stack, start services without their data, and revert
-// what operators changed.
+// confirm asks whether a release may replace another project's stack, lock clients out of a database, start services
+// without their data, and revert what operators changed.
 func (o *runOptions) confirm(cmd *cobra.Command, a *api.ApplyResponse) error {
 	var refusals, questions []string
 	if a.Replacement != "" { // it is only requested on a terminal
 		questions = append(questions, term.Line(a.Replacement)+"\n")
+	}
+	for _, lockout := range a.Lockouts { // likewise
+		questions = append(questions, term.Line(lockout)+"\n")
 	}
 	if empty := draft.EmptyStarts(a.Detached); len(empty) > 0 {
 		var list strings.Builder

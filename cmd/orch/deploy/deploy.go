@@ -38,6 +38,8 @@ needs --replace. To deploy a Compose project as a separate stack, use -p.
 
 orch also asks if a service would start without the data that it has at a mount,
 for example because its volume has a new name. This applies to --plan, too.
+On a terminal, it asks before it changes a password that a database's image only
+reads on an empty volume. Without one or with --yes, it warns.
 
 If a node already has a volume under orch's name for it, which no cluster owns,
 or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),

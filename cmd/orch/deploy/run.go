@@ -323,12 +323,13 @@ func (o *runOptions) applyConfirmed(
 	request.Confirm = !o.yes && o.plan == "" // the operator has seen the changes of a saved plan
 	request.GuardData = !o.yes
 	request.GuardCheckout = !o.yes && cli.Terminal(cmd) != nil // a script gets a warning or a refusal instead
+	request.GuardPasswords = request.GuardCheckout
 	applied, err := apply(ctx, client, request)
 	if err == nil && applied.Unconfirmed {
 		if err := o.confirm(cmd, applied); err != nil {
 			return nil, err
 		}
-		request.Confirm, request.GuardData, request.GuardCheckout = false, false, false
+		request.Confirm, request.GuardData, request.GuardCheckout, request.GuardPasswords = false, false, false, false
 		request.Replace = request.Replace || applied.Replacement != ""
 		// The answer only covers what was shown, and someone may have deployed while the question was open.
 		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash

@@ -215,7 +215,10 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 		d.warn("warning: " + text)
 	}
 	d.warn(standbyWarnings(v, d.Release.Spec)...)
-	d.warn(b.databasePasswordWarnings(v, old, d)...)
+	d.Lockouts = b.findLockouts(v, old, d)
+	for _, text := range d.Lockouts {
+		d.warn("warning: " + text)
+	}
 }
 
 // summarize needs the final spec. It leaves what operators read: the release's source, and Draft.Volumes and

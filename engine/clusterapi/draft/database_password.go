@@ -63,8 +63,9 @@ var databaseImages = map[string]databaseImage{
 	}}},
 }
 
-// databasePasswordWarnings returns a warning for each password that a draft changes although its database has files.
-func (b *Builder) databasePasswordWarnings(v state.View, old *api.StackSpec, d *Draft) (all []string) {
+// findLockouts describes each password that a draft changes although its database has files. Which password those files
+// have is unknown: the operator may have changed it there first, or the draft may repair a mismatch.
+func (b *Builder) findLockouts(v state.View, old *api.StackSpec, d *Draft) (all []string) {
 	if d.isBlind {
 		return nil // the caller must not learn whether a value equals a secret
 	}
@@ -83,9 +84,18 @@ func (b *Builder) databasePasswordWarnings(v state.View, old *api.StackSpec, d *
 		for _, login := range image.logins {
 			_, oldPassword := oldEnv.first(login.passwordVariables)
 			variable, newPassword := newEnv.first(login.passwordVariables)
-			if oldPassword != "" && newPassword != "" && oldPassword != newPassword {
-				all = append(all, login.warning(spec.ServiceID(stack.Name, svc.Name), variable, before.Task))
+			if oldPassword == "" || newPassword == "" || oldPassword == newPassword {
+				continue
 			}
+			id := spec.ServiceID(stack.Name, svc.Name)
+			steps := login.stepsToChange(id, before.Task)
+			if !d.isRollback {
+				all = append(all, lockoutByChange(variable, id, steps))
+				continue
+			}
+			// --keep-secrets doesn't help if the password is in the spec itself.
+			_, withKeptSecrets := taskEnvironment{svc.Task, oldEnv.secrets}.first(login.passwordVariables)
+			all = append(all, lockoutByRollback(variable, id, steps, withKeptSecrets == oldPassword))
 		}
 	}
 	return all
@@ -124,14 +134,30 @@ func isKnownToBeNew(v state.View, stack *api.StackSpec, name string) bool {
 	return len(rows) > 0 && !slices.ContainsFunc(rows, func(row *api.Volume) bool { return row.Exists })
 }
 
-func (l databaseLogin) warning(service, variable string, running *api.TaskSpec) string {
+func lockoutByChange(variable, service, steps string) string {
+	return fmt.Sprintf("%s of %s changes, but its image only reads that on an empty volume. Unless the database "+
+		"already has the new password, clients that use it are locked out. To change it there, %s",
+		variable, service, steps)
+}
+
+func lockoutByRollback(variable, service, steps string, canKeepSecret bool) string {
+	text := fmt.Sprintf("%s of %s goes back to an earlier value, but its image only reads that on an empty volume. "+
+		"If the password was changed in the database meanwhile, clients that use it are locked out. ",
+		variable, service)
+	if canKeepSecret {
+		text += "Rolling back with --keep-secrets instead avoids that. "
+	}
+	return text + "To let them in after the rollback, deploy the newer password again, or change it back in the " +
+		"database: " + steps
+}
+
+// stepsToChange says how to change the password in the database, as the end of a sentence.
+func (l databaseLogin) stepsToChange(service string, running *api.TaskSpec) string {
 	user := l.user(running)
 	client := fmt.Sprintf(l.client, shellwords.Quote(user))
 	statement := strings.ReplaceAll(l.statement, "'USER'", "'"+user+"'")
-	return fmt.Sprintf("warning: %s of %s changes, but its image only reads that on an empty volume. Until the "+
-		"database has the new password too, clients that use it are locked out. To change it there, run "+
-		"`orch exec -it %s %s`, with the old password if it asks for one, and enter `%s`",
-		variable, service, service, client, statement)
+	return fmt.Sprintf("run `orch exec -it %s %s`, with the database's present password if it asks for one, and "+
+		"enter `%s`", service, client, statement)
 }
 
 // user returns the name of the user, or a placeholder if that is a secret.

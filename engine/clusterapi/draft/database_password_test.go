@@ -84,7 +84,34 @@ func TestWarnsOfAPasswordThatTheDatabaseIgnores(t *testing.T) {
 			require.NoError(t, err)
 			warnings := strings.Join(d.Warnings, "\n")
 			require.Equal(t, c.want != "", strings.Contains(warnings, "locked out"), warnings)
+			require.Equal(t, c.want != "", strings.Contains(warnings, "Unless the database already has"), warnings)
 			require.Contains(t, warnings, c.want)
 		})
+	}
+}
+
+func TestARollbackOfAPasswordNamesTheWaysOutThatWork(t *testing.T) {
+	for _, isSecret := range []bool{false, true} {
+		h := newHistory(t)
+		for _, password := range []string{"one", "two"} {
+			env := map[string]string{"POSTGRES_PASSWORD": password}
+			c := databaseChange{image: "postgres", env: env, volume: "data"}
+			if isSecret {
+				c.env["POSTGRES_PASSWORD"], c.secret = api.SecretPlaceholder("pw", false), password
+			}
+			h.commit(c.draft(h))
+		}
+		h.b.RollbackSecrets = AllSecrets
+		d, err := h.b.Rollback(t.Context(), "app", 1)
+		require.NoError(t, err)
+		require.Len(t, d.Lockouts, 1)
+		require.Contains(t, d.Lockouts[0], "If the password was changed in the database meanwhile")
+		require.Contains(t, d.Lockouts[0], "deploy the newer password again, or change it back")
+		require.Equal(t, isSecret, strings.Contains(d.Lockouts[0], "--keep-secrets"))
+
+		h.b.RollbackSecrets = NoSecrets
+		d, err = h.b.Rollback(t.Context(), "app", 1)
+		require.NoError(t, err)
+		require.Equal(t, isSecret, len(d.Lockouts) == 0)
 	}
 }

@@ -40,6 +40,7 @@ type Draft struct {
 	Volumes  []*api.PlannedVolume
 	Warnings []string
 	Broken   []string // what services of other stacks would lack
+	Lockouts []string // the changed passwords that databases may not have; Warnings has them too
 	// KeepStopped: a stopped stack stays stopped, as the release changes only a part of it, or has --no-start.
 	KeepStopped bool
 	// Snapshots are those that a rollback takes the data back to, or could.

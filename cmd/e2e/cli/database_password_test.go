@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/cmd/e2e"
+)
+
+// A database's changed password needs an answer on a terminal, and only gets a warning otherwise.
+func TestAChangedPasswordAsksOnATerminal(t *testing.T) {
+	c := e2e.NewLocal(t)
+	c.Start()
+	path := c.Write("compose.yml", `
+name: shop
+services:
+  db:
+    image: postgres
+    pull_policy: never
+    environment: [POSTGRES_PASSWORD]
+    volumes: ["data:/var/lib/postgresql/data"]
+    deploy: {replicas: 0}
+volumes: {data: {}}
+`)
+	c.Write(".env", "POSTGRES_PASSWORD=the-first\n")
+	c.Orch("deploy", path)
+	c.Write(".env", "POSTGRES_PASSWORD=the-second\n")
+	e2e.Says(t, c.Orch("deploy", path), "Unless the database already has the new password")
+
+	c.Write(".env", "POSTGRES_PASSWORD=the-third\n")
+	for _, step := range []struct{ answer, result string }{{"n", "Nothing was changed."}, {"y", "shop: release 3"}} {
+		cmd := c.Command("deploy", path)
+		p := sits(t, cmd)
+		p.sees("POSTGRES_PASSWORD of shop/db changes")
+		p.sees("[y/N]")
+		p.types(step.answer + "\r")
+		p.sees(step.result)
+		require.Equal(t, step.answer == "y", cmd.Wait() == nil)
+	}
+}
