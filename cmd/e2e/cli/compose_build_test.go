@@ -22,14 +22,15 @@ name: `+project+`
 services:
   web:
     build: .
+    pull_policy: never # so that no registry is asked
     entrypoint: [/prog, wait]
     environment: {API_KEY: open-sesame}
     deploy: {update_config: {monitor: 0s}}
 `)
-	for _, command := range []string{"plan", "deploy"} {
+	for command, exitCode := range map[string]int{"plan": 3, "deploy": 1} {
 		cmd := c.Command(command, path)
 		out, _ := cmd.CombinedOutput()
-		require.Equal(t, 1, cmd.ProcessState.ExitCode(), "%s", out)
+		require.Equal(t, exitCode, cmd.ProcessState.ExitCode(), "%s", out)
 		e2e.Says(t, string(out), "Dockerfile is missing: create it. No available node has the image "+project+"-web")
 	}
 	require.NotContains(t, c.Orch("stack", "ls")+c.Orch("secret", "ls"), project)

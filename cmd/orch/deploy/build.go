@@ -80,16 +80,17 @@ func chooseBuilds(
 	})
 }
 
-// refuseMissingImages returns an error if a stack needs the image of a Compose build that orch can't do, and the
-// cluster can't get it. client may be nil.
-func refuseMissingImages(
-	ctx context.Context, client clients.Cluster, r *language.Evaluated, stack *api.StackSpec,
+// checkMissingImages returns an error if a stack needs the image of a Compose build that orch can't do, and the
+// cluster can't get it. If no task starts yet it only warns, as CI may push the image after the plan. client may be
+// nil.
+func checkMissingImages(
+	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, stack *api.StackSpec, p purpose,
 ) error {
 	if client == nil || r.Target().OldEngines {
 		return nil
 	}
 	lookUp := func(query *api.StackSpec) ([]*api.ImageLookup, error) {
-		found, err := clients.Call(ctx, client.FindImages, &api.FindImagesRequest{Spec: query, LookUp: true})
+		found, err := clients.Call(cmd.Context(), client.FindImages, &api.FindImagesRequest{Spec: query, LookUp: true})
 		switch {
 		case connect.CodeOf(err) == connect.CodePermissionDenied:
 			return nil, nil // the caller may still be allowed to plan, and a deployment is refused anyway
@@ -99,10 +100,15 @@ func refuseMissingImages(
 		return found.Lookups, nil
 	}
 	err := r.Target().RefuseMissingImages(stack, r.Projects.Unsupported, lookUp)
-	if missing, ok := errors.AsType[*compose.Error](err); ok {
+	missing, isMissing := errors.AsType[*compose.Error](err)
+	if !isMissing {
+		return err
+	}
+	if p.startsTasks {
 		return cli.Exit(1, "orch: nothing was changed, because an image is missing:\n"+missing.Error())
 	}
-	return err
+	fmt.Fprintf(cmd.ErrOrStderr(), "warning: the stack can't start while an image is missing:\n%v\n", missing)
+	return nil
 }
 
 // offersImages is the command set since which all engines offer the images of other stacks.

@@ -14,18 +14,24 @@ import (
 	"orch/playbooks/compose"
 )
 
-// forCluster is evaluateFor for a deployment or its plan. It refuses the mounts whose variables are unset and the
+// purpose is what a playbook is evaluated for.
+type purpose struct {
+	keep        bool // --keep
+	startsTasks bool // a plan doesn't, and neither does --no-start
+}
+
+// forCluster is evaluateFor for a deployment or its plan. It refuses the mounts whose variables are unset, checks for
 // images that nobody has built, and prints the notes about Compose projects.
 func forCluster(
 	cmd *cobra.Command, client clients.Cluster, in *language.ParamFlags, path string, r *language.Evaluated,
-	keep bool,
+	p purpose,
 ) (*language.Evaluated, error) {
-	r, err := evaluateFor(cmd, client, in, path, r, keep)
+	r, err := evaluateFor(cmd, client, in, path, r, p.keep)
 	if err != nil {
 		return nil, err
 	}
 	stack, params := r.Spec, ""
-	if keep && len(r.Projects.Files) > 0 {
+	if p.keep && len(r.Projects.Files) > 0 {
 		if stack, params, err = evaluateKept(cmd.Context(), client, r.Result); err != nil {
 			return nil, err
 		}
@@ -34,7 +40,7 @@ func forCluster(
 	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
 		return nil, err
 	}
-	if err := refuseMissingImages(cmd.Context(), client, r, stack); err != nil {
+	if err := checkMissingImages(cmd, client, r, stack, p); err != nil {
 		return nil, err
 	}
 	r.Projects.PrintNotes(cmd)

@@ -72,7 +72,7 @@ removed.`,
 			if err != nil {
 				return err
 			}
-			if r, err = forCluster(cmd, client, in, path, r, false); err != nil {
+			if r, err = forCluster(cmd, client, in, path, r, purpose{}); err != nil {
 				return err
 			}
 			source := sourceOf(cmd, path, r)

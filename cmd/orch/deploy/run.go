@@ -144,7 +144,8 @@ func (o *runOptions) buildAndDeploy(
 ) error {
 	var err error
 	if r != nil {
-		if r, err = forCluster(cmd, client, &o.ParamFlags, path, r, o.keep); err != nil {
+		p := purpose{keep: o.keep, startsTasks: !o.noStart}
+		if r, err = forCluster(cmd, client, &o.ParamFlags, path, r, p); err != nil {
 			return err
 		}
 	}
