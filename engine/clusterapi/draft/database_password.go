@@ -71,12 +71,12 @@ func (b *Builder) findLockouts(v state.View, old *api.StackSpec, d *Draft) (all 
 	}
 	stack := d.Release.Spec
 	for _, svc := range stack.Services {
-		before := spec.Find(old.GetServices(), svc.Name)
 		image, isDatabase := officialDatabase(svc)
-		if before == nil || !isDatabase {
+		if !isDatabase {
 			continue
 		}
-		if !keepsFiles(v, stack, before, svc, cmp.Or(svc.Task.Env["PGDATA"], image.dataFolder)) {
+		before := holderOfFiles(v, old, stack, svc, cmp.Or(svc.Task.Env["PGDATA"], image.dataFolder))
+		if before == nil {
 			continue
 		}
 		oldEnv := taskEnvironment{before.Task, b.openSecrets(v, old, nil)}
@@ -113,6 +113,19 @@ func officialDatabase(svc *api.ServiceSpec) (databaseImage, bool) {
 	return image, isKnown
 }
 
+// holderOfFiles returns the service of old whose files in a folder svc goes on with, or nil. That is svc itself, or a
+// service that the stack drops, as when the database is renamed.
+func holderOfFiles(v state.View, old, stack *api.StackSpec, svc *api.ServiceSpec, folder string) *api.ServiceSpec {
+	for _, before := range old.GetServices() {
+		_, isDatabase := officialDatabase(before)
+		isRenamed := isDatabase && spec.Find(stack.Services, before.Name) == nil
+		if (before.Name == svc.Name || isRenamed) && keepsFiles(v, stack, before, svc, folder) {
+			return before
+		}
+	}
+	return nil
+}
+
 // keepsFiles reports whether a service goes on with the same existing data in, or around, a folder of its tasks.
 func keepsFiles(v state.View, stack *api.StackSpec, before, next *api.ServiceSpec, folder string) bool {
 	return slices.ContainsFunc(next.Task.Mounts, func(m *api.Mount) bool {
@@ -145,10 +158,10 @@ func lockoutByRollback(variable, service, steps string, canKeepSecret bool) stri
 		"If the password was changed in the database meanwhile, clients that use it are locked out. ",
 		variable, service)
 	if canKeepSecret {
-		text += "Rolling back with --keep-secrets instead avoids that. "
+		text += "A rollback with --keep-secrets leaves the password as it is. "
 	}
-	return text + "To let them in after the rollback, deploy the newer password again, or change it back in the " +
-		"database: " + steps
+	return text + "To let them in after the rollback, deploy the newer password again with --yes, or change it back " +
+		"in the database: " + steps
 }
 
 // stepsToChange says how to change the password in the database, as the end of a sentence.

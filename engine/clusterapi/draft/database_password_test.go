@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 
 // databaseChange is a database as one release declares it.
 type databaseChange struct {
+	name   string // default: db
 	image  string
 	env    map[string]string
 	volume string // mounted at the image's data folder; empty: none
@@ -20,7 +22,7 @@ type databaseChange struct {
 func (c databaseChange) draft(h *history) (*Draft, error) {
 	task := &api.TaskSpec{Runtime: api.RuntimeDocker, Image: c.image, Env: c.env}
 	stack := &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{{
-		Name: "db", Mode: api.ModeReplicated, Replicas: 1, Update: &api.RolloutPolicy{}, Task: task,
+		Name: cmp.Or(c.name, "db"), Mode: api.ModeReplicated, Replicas: 1, Update: &api.RolloutPolicy{}, Task: task,
 	}}}
 	d := &Draft{Release: &api.Release{Stack: "app", Spec: stack}}
 	if c.volume != "" {
@@ -58,12 +60,15 @@ func TestWarnsOfAPasswordThatTheDatabaseIgnores(t *testing.T) {
 	other := func(image, variable, password string) databaseChange {
 		return databaseChange{image: image, env: map[string]string{variable: password}, volume: "data"}
 	}
+	renamed := plain("two")
+	renamed.name = "pg"
 	const psql = "`orch exec -it app/db psql -U shop -d postgres`"
 	for name, c := range map[string]struct {
 		before, after databaseChange
 		want          string
 	}{
 		"a plain value":          {plain("one"), plain("two"), psql},
+		"of a renamed service":   {plain("one"), renamed, "POSTGRES_PASSWORD of app/pg changes"},
 		"a secret":               {inSecret("one"), inSecret("two"), psql},
 		"a file":                 {inFile("one"), inFile("two"), "POSTGRES_PASSWORD_FILE of app/db changes"},
 		"moved into a secret":    {plain("one"), inSecret("one"), ""},
@@ -106,7 +111,7 @@ func TestARollbackOfAPasswordNamesTheWaysOutThatWork(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, d.Lockouts, 1)
 		require.Contains(t, d.Lockouts[0], "If the password was changed in the database meanwhile")
-		require.Contains(t, d.Lockouts[0], "deploy the newer password again, or change it back")
+		require.Contains(t, d.Lockouts[0], "again with --yes, or change it back")
 		require.Equal(t, isSecret, strings.Contains(d.Lockouts[0], "--keep-secrets"))
 
 		h.b.RollbackSecrets = NoSecrets
