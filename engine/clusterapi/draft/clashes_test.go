@@ -94,4 +94,10 @@ func TestARenamedStackIsToldThatItsDataStays(t *testing.T) {
 	warnings, err = deploy("new", "old")
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(warnings, "\n"), dataStays, "it has its own data by now")
+
+	require.NoError(t, w.SetStack("old", "stop"))
+	require.NoError(t, w.SetStack("new", "stop"))
+	warnings, err = deploy("third", "")
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(warnings, "\n"), `stack "third" starts without what stack "new" has`)
 }

@@ -172,9 +172,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 	d.warn(exposureHints(old, stack)...)
 	d.warn(cookieWarnings(v, stack)...)
 	d.warn(assetsWarnings(v, stack)...)
-	if !d.isBlind {
-		d.warn(takeoverDataWarnings(v, stack)...)
-	}
+	d.warnOfDataLeftBehind(v)
 	d.warn(authLoopWarnings(v, stack)...)
 	d.warn(rolePortWarnings(v, stack)...)
 	return nil

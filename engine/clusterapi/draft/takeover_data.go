@@ -5,26 +5,42 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/prose"
 )
 
 // A stack with a new name is a new stack. If it takes the old one's routes over, users get a site without its data.
 
-// takeoverDataWarnings warns of each stack that loses a route to next, but keeps the data of next's volumes.
-func takeoverDataWarnings(v state.View, next *api.StackSpec) (all []string) {
-	var others []string
-	for _, r := range routesOf(next) {
-		if r.TakeOver != "" && !slices.Contains(others, r.TakeOver) {
-			others = append(others, r.TakeOver)
+// warnOfDataLeftBehind warns of each stack that loses a route to the draft's, but keeps the data of its volumes.
+func (d *Draft) warnOfDataLeftBehind(v state.View) {
+	next := d.Release.Spec
+	if d.isBlind || len(next.Volumes) == 0 {
+		return
+	}
+	routes := routesOf(next)
+	for _, other := range v.Stacks() {
+		takesOver := slices.ContainsFunc(routes, func(r *api.RouteSpec) bool { return r.TakeOver == other.Name })
+		// A stopped stack gives its routes up unasked. A confined operator needs no rights for that, and so mustn't
+		// learn about its volumes.
+		replacesStopped := other.Stopped && d.Release.ConfinedTo == "" && hasAnyRoute(v, other.Name, routes)
+		if !takesOver && !replacesStopped {
+			continue
+		}
+		if text := dataLeftBehind(v, next, other.Name); text != "" {
+			d.warn("warning: " + text)
 		}
 	}
-	for _, other := range others {
-		if text := dataLeftBehind(v, next, other); text != "" {
-			all = append(all, "warning: "+text)
+}
+
+// hasAnyRoute reports whether a stack has a route for the same requests as one of routes.
+func hasAnyRoute(v state.View, stack string, routes []*api.RouteSpec) bool {
+	for _, theirs := range routesOf(&api.StackSpec{Services: presentSpecs(v, stack)}) {
+		if slices.ContainsFunc(routes, func(r *api.RouteSpec) bool { return spec.RouteClash(r, theirs) != "" }) {
+			return true
 		}
 	}
-	return all
+	return false
 }
 
 // dataLeftBehind says which volumes of next would start empty, while another stack has data under their names. It
@@ -41,8 +57,9 @@ func dataLeftBehind(v state.View, next *api.StackSpec, other string) string {
 		return ""
 	}
 	return fmt.Sprintf("moving a route moves no data: stack %q starts without what stack %q has in %s. If you have "+
-		"only renamed the stack, change its name back, or stop it and copy the data with `orch volume export` and "+
-		"`orch volume import`", next.Name, other, prose.FirstFew(names))
+		"only renamed the stack, change its name back. To bring the data along, deploy with --no-start, and copy it "+
+		"from the stopped stack with `orch volume export` and `orch volume import`",
+		next.Name, other, prose.FirstFew(names))
 }
 
 func volumesWithData(v state.View, stack string) map[string]bool {
