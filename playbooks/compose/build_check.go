@@ -33,7 +33,7 @@ func (im *importer) supportedBuild(s *service) *api.BuildSpec {
 func (im *importer) checkBuild(at []string, definition map[string]any) (*api.BuildSpec, error) {
 	for _, key := range im.keysInOrder(at, definition) {
 		if row := rows["services.*.build."+key]; row != nil && row.Outcome == Todo && !isUnset(definition[key]) {
-			return nil, fmt.Errorf("it needs %s: %s", key, row.Text)
+			return nil, fmt.Errorf("it has the key %s: %s", key, row.Text)
 		}
 	}
 	b, err := im.buildPaths(definition)
