@@ -184,19 +184,21 @@ func (k *Keeper) checkReadFolder(ctx context.Context, s *store, t *task.Task, so
 		return missingFiles(source, recorded, exists)
 	case k.readFolders.damage != nil: // without the record, it may have had files
 		return task.MissingFolder(k.readFolders.damage.Error())
-	case !exists && err == nil:
-		return checkOtherNodes(t, source)
+	case err != nil:
+		return nil // nothing shows that it has ever had files
 	}
-	return nil // it has never had files
+	return checkOtherNodes(t, source, exists)
 }
 
-// checkOtherNodes returns an error if a path that this node lacks has had files on another one. That is a host fault,
-// so that the engine looks for a node that has the path.
-func checkOtherNodes(t *task.Task, source string) error {
+// checkOtherNodes returns an error if a path that has never had files on this node has had some on another one. That is
+// a host fault, so that the engine looks for a node that has them.
+func checkOtherNodes(t *task.Task, source string, exists bool) error {
 	for _, folder := range t.FilledFolders {
-		if folder.Path == source {
-			return task.OfHost(fmt.Errorf("%s has had data on node %s, but this node lacks it: copy it here, "+
-				"or start without it: run `mkdir -p %s` here", source, folder.Node, shellwords.Quote(source)))
+		// A replica that stays on its node may well have an empty folder there, while the others have files.
+		if folder.Path == source && (!exists || folder.TaskMoves) {
+			return task.OfHost(fmt.Errorf("%s has had data on node %s, but has none here: copy it from there; to "+
+				"start without it, put a placeholder in the folder, or create the file if it is one",
+				source, folder.Node))
 		}
 	}
 	return nil

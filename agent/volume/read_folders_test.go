@@ -122,6 +122,10 @@ func TestAFolderWithFilesOnAnotherNodeIsNotCreated(t *testing.T) {
 		r.wantWait(reader, "")
 		require.Empty(t, r.k.FilledFolders())
 
+		reader.FilledFolders[0].TaskMoves = true
+		_, err = r.k.Admit(r.Context(), reader, true)
+		require.True(t, task.IsHostFault(err), "%v", err)
+
 		r.fill(data)
 		r.wantWait(reader, "")
 		r.restart()

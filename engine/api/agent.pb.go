@@ -1208,9 +1208,11 @@ func (x *Assignment) GetFilledFolders() []*FilledFolder {
 // FilledFolder is a folder that a task mounts read-only, and that has had files on another node. The task's node must
 // not create it.
 type FilledFolder struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // its name
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Node  string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // its name
+	// The task comes from another node, so an empty folder doesn't do either. A runtime may have created that earlier.
+	TaskMoves     bool `protobuf:"varint,3,opt,name=task_moves,json=taskMoves,proto3" json:"task_moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1257,6 +1259,13 @@ func (x *FilledFolder) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *FilledFolder) GetTaskMoves() bool {
+	if x != nil {
+		return x.TaskMoves
+	}
+	return false
 }
 
 // ImageRights says which built images a task and its sidecars may run by a name instead of a build, if an operator who
@@ -6232,10 +6241,12 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a?\n" +
 	"\x11SecretValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"J\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\b\x10\t\"s\n" +
 	"\fFilledFolder\x12\x1c\n" +
 	"\x04path\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04path\x12\x1c\n" +
-	"\x04node\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04node\"I\n" +
+	"\x04node\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04node\x12'\n" +
+	"\n" +
+	"task_moves\x18\x03 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\ttaskMoves\"I\n" +
 	"\vImageRights\x12\x1a\n" +
 	"\x03ids\x18\x01 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03ids\x12\x1e\n" +
 	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\xca\x01\n" +

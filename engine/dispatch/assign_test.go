@@ -231,6 +231,12 @@ func TestATaskLearnsWhichOfItsFoldersHaveFilesElsewhere(t *testing.T) {
 		require.Len(t, folders, want)
 		for _, folder := range folders {
 			require.Equal(t, "/srv/geo on n2", folder.Path+" on "+folder.Node)
+			require.False(t, folder.TaskMoves)
 		}
 	}
+	v := w.State.View()
+	successor := &api.Task{SlotId: "s/web.1", Attempt: 2, NodeId: "a"}
+	require.False(t, comesFromAnotherNode(v, successor))
+	successor.NodeId = "b"
+	require.True(t, comesFromAnotherNode(v, successor))
 }
