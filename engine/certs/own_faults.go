@@ -19,6 +19,8 @@ const maxClockSkew = 5 * time.Minute
 type fault struct {
 	text   string // continues a sentence that starts with the certificate
 	remedy string // what its secret needs instead
+	// isUncertain is set if clients may accept the certificate after all, so that it isn't refused.
+	isUncertain bool
 }
 
 func nameFault(p *Pair, name string) *fault {
@@ -26,16 +28,18 @@ func nameFault(p *Pair, name string) *fault {
 		return nil
 	}
 	return &fault{
-		fmt.Sprintf("doesn't cover %s: %s", name, namesText(p.Leaf)), "a certificate for all hostnames of the route",
+		text:   fmt.Sprintf("doesn't cover %s: %s", name, namesText(p.Leaf)),
+		remedy: "a certificate for all hostnames of the route",
 	}
 }
 
 func timeFault(p *Pair, now time.Time) *fault {
 	if now.After(p.Leaf.NotAfter) {
-		return &fault{"expired on " + minuteText(p.Leaf.NotAfter), "a new certificate"}
+		return &fault{text: "expired on " + minuteText(p.Leaf.NotAfter), remedy: "a new certificate"}
 	}
 	if now.Add(maxClockSkew).Before(p.Leaf.NotBefore) {
-		return &fault{"isn't valid before " + minuteText(p.Leaf.NotBefore), "a certificate that is valid now"}
+		text := "isn't valid before " + minuteText(p.Leaf.NotBefore)
+		return &fault{text: text, remedy: "a certificate that is valid now"}
 	}
 	return nil
 }
@@ -53,16 +57,29 @@ func chainFault(p, previous *Pair) *fault {
 			return nil
 		}
 	}
-	for _, der := range previous.Chain {
-		c, err := x509.ParseCertificate(der)
-		if err == nil && isIssuer(c) && !bytes.Equal(c.RawSubject, c.RawIssuer) {
-			return &fault{
-				fmt.Sprintf("lacks its intermediate %q, which the previous chain has", c.Subject),
-				"the full chain, such as fullchain.pem",
-			}
+	const fullChain = "the full chain, such as fullchain.pem"
+	intermediates := intermediatesOf(previous)
+	if slices.ContainsFunc(intermediates, isIssuer) {
+		text := fmt.Sprintf("lacks its intermediate %q, which the previous chain has", p.Leaf.Issuer)
+		return &fault{text: text, remedy: fullChain}
+	}
+	hasSameIssuer := func(c *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, p.Leaf.RawIssuer) }
+	if len(intermediates) == 0 || slices.ContainsFunc(intermediates, hasSameIssuer) {
+		return nil // the route needs no intermediate so far, or the root of the previous chain has issued the new leaf
+	}
+	// CAs change their intermediates. But the new issuer may also be a root, such as a CDN's.
+	text := fmt.Sprintf("may lack an intermediate, as its issuer %q isn't in that secret", p.Leaf.Issuer)
+	return &fault{text: text, remedy: fullChain, isUncertain: true}
+}
+
+// intermediatesOf returns the certificates of a chain that are neither its leaf nor a root.
+func intermediatesOf(p *Pair) (all []*x509.Certificate) {
+	for _, der := range p.Chain[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil && !bytes.Equal(c.RawSubject, c.RawIssuer) {
+			all = append(all, c)
 		}
 	}
-	return nil
+	return all
 }
 
 // firstFault returns why clients would reject a pair for one of some host names, or nil. previous may be nil.
@@ -78,7 +95,7 @@ func firstFault(p, previous *Pair, names []string, now time.Time) *fault {
 // Regression is what gets worse for a host name if a route's declared pair replaces the one that is served.
 type Regression struct {
 	Text, Advice string
-	// IsOutage is set if clients accept the pair that is served. Otherwise they are no worse off.
+	// IsOutage is set if clients accept the pair that is served, and would certainly reject the declared one.
 	IsOutage bool
 }
 
@@ -102,7 +119,7 @@ func (o *Own) Regression(
 	return &Regression{
 		Text:     fmt.Sprintf("the certificate in secret %q %s", r.Certificate, f.text),
 		Advice:   o.replaceAdvice(r, declared, r.Certificate, f.remedy),
-		IsOutage: isAccepted,
+		IsOutage: isAccepted && !f.isUncertain,
 	}
 }
 

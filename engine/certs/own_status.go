@@ -72,7 +72,11 @@ func (o *Own) unusableProblem(
 	}
 	if f := o.waitingFault(r, now); f != nil { // its key would only make things worse
 		p.Text += fmt.Sprintf("; also, the certificate in secret %q %s", r.Certificate, f.text)
-		p.Advice = o.replaceAdvice(r, declared, r.Certificate, f.remedy)
+		advice := o.replaceAdvice(r, declared, r.Certificate, f.remedy)
+		if f.isUncertain {
+			advice += "; after that, or if clients trust that issuer itself, " + p.Advice
+		}
+		p.Advice = advice
 	}
 	return p
 }
