@@ -110,7 +110,8 @@ func (o *Own) RepairAdvice(r *api.RouteSpec, declared []*api.SecretSpec, err err
 		return o.replaceAdvice(r, declared, r.Key, "one PEM file with the certificate and its unencrypted key")
 	}
 	forKey := o.replaceAdvice(r, declared, r.Key, "the certificate's key, unencrypted and in PEM format")
-	forCertificate := o.replaceAdvice(r, declared, r.Certificate, "the key's certificate in PEM format")
+	forCertificate := o.replaceAdvice(r, declared, r.Certificate,
+		"the key's certificate and its intermediates in PEM format")
 	if errors.Is(err, errNoCertificate) {
 		return forCertificate
 	}
