@@ -194,11 +194,18 @@ func (k *Keeper) checkReadFolder(ctx context.Context, s *store, t *task.Task, so
 // a host fault, so that the engine looks for a node that has them.
 func checkOtherNodes(t *task.Task, source string, exists bool) error {
 	for _, folder := range t.FilledFolders {
+		if folder.Path != source {
+			continue
+		}
+		problem := fmt.Sprintf("%s has had data on node %s, but", source, folder.Node)
+		if !exists {
+			return task.OfHost(fmt.Errorf("%s is missing here: copy it from there; to start without the data, create "+
+				"it as a file, or as a folder with any file in it", problem))
+		}
 		// A replica that stays on its node may well have an empty folder there, while the others have files.
-		if folder.Path == source && (!exists || folder.TaskMoves) {
-			return task.OfHost(fmt.Errorf("%s has had data on node %s, but has none here: copy it from there; to "+
-				"start without it, put a placeholder in the folder, or create the file if it is one",
-				source, folder.Node))
+		if folder.TaskMoves {
+			return task.OfHost(fmt.Errorf("%s is an empty folder here: remove that, and copy it from there; to start "+
+				"without the data, put any file in the folder, or replace the folder if it should be a file", problem))
 		}
 	}
 	return nil
