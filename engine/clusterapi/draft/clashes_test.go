@@ -100,4 +100,5 @@ func TestARenamedStackIsToldThatItsDataStays(t *testing.T) {
 	warnings, err = deploy("third", "")
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(warnings, "\n"), `stack "third" starts without what stack "new" has`)
+	require.Contains(t, strings.Join(warnings, "\n"), "run `orch stack stop third` and `orch stack start new`")
 }

@@ -28,7 +28,7 @@ func (d *Draft) warnOfDataLeftBehind(v state.View) {
 			continue
 		}
 		if text := dataLeftBehind(v, next, other.Name); text != "" {
-			d.warn("warning: " + text)
+			d.warnf("warning: %s %s", text, d.adviceOnDataLeftBehind(other))
 		}
 	}
 }
@@ -56,10 +56,31 @@ func dataLeftBehind(v state.View, next *api.StackSpec, other string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("moving a route moves no data: stack %q starts without what stack %q has in %s. If you have "+
-		"only renamed the stack, change its name back. To bring the data along, deploy with --no-start, and copy it "+
-		"from the stopped stack with `orch volume export` and `orch volume import`",
+	return fmt.Sprintf("moving a route moves no data: stack %q starts without what stack %q has in %s.",
 		next.Name, other, prose.FirstFew(names))
+}
+
+// howToCopyData ends the advice for a renamed stack. A generated password is new in each stack.
+const howToCopyData = "copy it from the stopped stack with `orch volume export` and `orch volume import`, and give a " +
+	"database the new stack's password if that is generated"
+
+// adviceBeforeRename is for a renamed stack that hasn't been deployed yet.
+const adviceBeforeRename = "If you have only renamed the stack, change its name back. To bring the data along, " +
+	"deploy with --no-start, " + howToCopyData
+
+// adviceOnDataLeftBehind says what to do by the time that somebody reads the draft's warning.
+func (d *Draft) adviceOnDataLeftBehind(other *api.Stack) string {
+	if d.isPlan {
+		return adviceBeforeRename
+	}
+	if d.KeepStopped {
+		return "To bring the data along before you start it, " + howToCopyData
+	}
+	undo := fmt.Sprintf("`orch stack stop %s`", d.Release.Stack)
+	if other.Stopped {
+		undo += fmt.Sprintf(" and `orch stack start %s`", other.Name)
+	}
+	return fmt.Sprintf("To go back, run %s. To bring the data along instead, %s", undo, howToCopyData)
 }
 
 func volumesWithData(v state.View, stack string) map[string]bool {
