@@ -12,6 +12,7 @@ import (
 
 	"orch/agent/dataplane"
 	"orch/agent/runtime/docker"
+	"orch/agent/volume"
 	"orch/agent/worker"
 )
 
@@ -34,6 +35,7 @@ func TestFactsDontWaitForRestic(t *testing.T) {
 	a.docker, err = docker.New(docker.Config{Cluster: "c1", SecretsDir: secrets, Logger: logger})
 	require.NoError(t, err)
 	a.worker = worker.New(worker.Config{Cluster: "c1", Runtimes: []worker.Runtime{a.docker}, Logger: logger})
+	a.volumes = volume.New(volume.Config{Logger: logger})
 
 	var work sync.WaitGroup
 	defer work.Wait()
