@@ -17,7 +17,7 @@ import (
 type UnsupportedBuild struct {
 	Service   string // or sidecar, by its name in the stack
 	Place     Place
-	Reason    string // completes "orch can't build the image, as", and ends with how to change that
+	Reason    string // completes "its image can't be built, as", and ends with how to change that
 	MadeUpTag string // the name that Compose gives the image; "": the service has its own
 }
 
@@ -46,7 +46,7 @@ func (t *Target) RefuseMissingImages(
 			return err
 		}
 		if text != "" {
-			text = fmt.Sprintf("%s: orch can't build the image, as %s. %s", b.Service, b.Reason, text)
+			text = fmt.Sprintf("%s: its image can't be built, as %s. %s", b.Service, b.Reason, text)
 			all.Problems = append(all.Problems, Note{Place: b.Place, Text: text})
 		}
 	}

@@ -63,7 +63,7 @@ func TestAnUnsupportedBuildNeedsItsImage(t *testing.T) {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, "web: orch can't build the image, as Dockerfile is missing: create it. ")
+			require.ErrorContains(t, err, "web: its image can't be built, as Dockerfile is missing: create it. ")
 			require.ErrorContains(t, err, c.want)
 		})
 	}
