@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func TestBaseNames(t *testing.T) {
@@ -71,7 +72,7 @@ func TestOutdates(t *testing.T) {
 // With the containerd store before Docker 29.2, a pull looks like a build.
 func TestANewerBaseOfUnknownOrigin(t *testing.T) {
 	var log strings.Builder
-	j := &job{Options: Options{Log: &log}, baseNames: []string{"a"}, inputs: &inputs{}}
+	j := &job{Options: Options{Log: &log}, Build: &spec.Build{}, baseNames: []string{"a"}, inputs: &inputs{}}
 	newer := described(t, `"RepoDigests": ["a@sha256:1"]`, createdLater, taggedLater)
 	j.local = localImages{"": {byName: map[string]*localImage{"a": newer}}}
 	former := &api.Image{Platform: native, PushedAt: timestamppb.New(in2020)}

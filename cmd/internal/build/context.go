@@ -35,7 +35,7 @@ func (j *job) docker(platform string) docker {
 // secretVariables returns the values of Options.Variables that this build's secrets need, and that the shell lacks.
 func (j *job) secretVariables() map[string]string {
 	needed := map[string]string{}
-	for _, secret := range j.Spec.Secrets {
+	for _, secret := range j.Spec.GetSecrets() {
 		if value := j.Variables[secret.Env]; value != "" && os.Getenv(secret.Env) == "" {
 			needed[secret.Env] = value
 		}
