@@ -62,7 +62,8 @@ func (s *Server) Apply(
 		replacement = d.Replacement(s.Store.View()).Text
 	}
 	asksAboutPasswords := len(d.Lockouts) > 0 && r.Msg.GuardPasswords
-	if asksAboutReverts || asksAboutData || asksAboutPasswords || replacement != "" {
+	asksAboutLoss := asksAboutReverts || asksAboutData || replacement != ""
+	if asksAboutLoss || asksAboutPasswords {
 		out := previewOf(d)
 		if asksAboutPasswords {
 			out.Lockouts = d.Lockouts

@@ -330,7 +330,10 @@ func (o *runOptions) applyConfirmed(
 		if err := o.confirm(cmd, applied); err != nil {
 			return nil, err
 		}
-		request.Confirm, request.GuardData, request.GuardCheckout, request.GuardPasswords = false, false, false, false
+		request.Confirm = false
+		request.GuardData = false
+		request.GuardCheckout = false
+		request.GuardPasswords = false
 		request.Replace = request.Replace || applied.Replacement != ""
 		// The answer only covers what was shown, and someone may have deployed while the question was open.
 		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash

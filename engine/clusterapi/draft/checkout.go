@@ -43,8 +43,8 @@ func recordedCheckout(v state.View, given *api.Checkout) *api.Checkout {
 // project. Without them, a later deployment from a fork couldn't be told from another repository. current may be nil.
 func inheritRootCommits(current, next *api.Release) {
 	now := next.Checkout
-	isInGit := now.GetSubfolder() != ""
-	if current != nil && isInGit && len(now.RootCommits) == 0 && relationOf(current, next) == sameProject {
+	isShallowClone := now.GetSubfolder() != "" && len(now.RootCommits) == 0
+	if current != nil && isShallowClone && relationOf(current, next) == sameProject {
 		now.RootCommits = slices.Clone(current.Checkout.RootCommits)
 	}
 }

@@ -53,6 +53,7 @@ func awaitsNode(t *api.Task) bool { return t.Unreachable && t.Wait != nil }
 // Reason returns why a task isn't ready, or "" if it is.
 func Reason(t *api.Task) string {
 	st := t.Status
+	isHeldForOldTask := t.Hold && t.Operation == "" && state.Wanted(t) // a volume's operation holds tasks too
 	switch {
 	case state.Ready(t) && !awaitsNode(t):
 		return ""
@@ -60,7 +61,7 @@ func Reason(t *api.Task) string {
 		return phrase.Reason(t.Wait)
 	case st.GetMessage() != "" || st.GetMessagePhrase() != nil:
 		return api.Failure(phrase.Worded(t))
-	case t.Hold && t.Operation == "" && state.Wanted(t) && st.GetPreparedAt() != nil:
+	case isHeldForOldTask && st.GetPreparedAt() != nil:
 		return "prepared, and waiting for the task before it to stop"
 	}
 	switch st.GetState() {
