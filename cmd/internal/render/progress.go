@@ -203,7 +203,9 @@ func why(s verdict.ServiceStanding) string {
 	if s.Status.FinishesOldRun { // no plan has named the run if a release was rolled back by itself
 		return s.Status.Reason
 	}
-	if s.Result == verdict.GoalMet && s.Activity != api.ServiceScheduled {
+	// A scheduled job meets the goal also while it waits for its time, or its run for a task.
+	isJobWaiting := s.Status.Mode == api.ModeJob && stateText(s) == api.ServiceWaiting
+	if s.Result == verdict.GoalMet && s.Activity != api.ServiceScheduled && !isJobWaiting {
 		return s.Status.Warning
 	}
 	if s.Activity == api.OutcomeRolledBack && !s.LacksTasks() {

@@ -67,3 +67,18 @@ func TestTasksThatCannotMoveAreBlockedInEveryView(t *testing.T) {
 	require.Equal(t, "blocked", verdict.ServiceState(s, web))
 	require.Equal(t, "no node fits", ServiceWhy(s, web))
 }
+
+// No release waits for a scheduled run, so its job has converged whatever the run's task is doing.
+func TestAScheduledRunSaysWhatItWaitsFor(t *testing.T) {
+	for reason, want := range map[string]string{
+		"":               "report: running 0/1",
+		"being prepared": "report: waiting 0/1: being prepared",
+	} {
+		job := &api.ServiceStatus{
+			Name: "report", Mode: api.ModeJob, State: api.ServiceRunning, Want: 1, Running: 1, Converged: true,
+			Reason: reason,
+		}
+		s := &api.StackStatus{Services: []*api.ServiceStatus{job}}
+		require.Equal(t, want, statusLineOf(released(s).Services[0]).text)
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/control/reconcile"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -69,13 +68,23 @@ func (s *summary) judgeBeforeRun() {
 		s.State = api.ServiceWaiting
 		return
 	}
-	reason := s.Reason
+	s.setConverged(api.ServiceScheduled, s.nextRunText())
+}
+
+// nextRunText returns when a scheduled job runs next, or why it doesn't.
+func (s *summary) nextRunText() string {
 	if s.view.IsRehearsal() {
-		reason = phrase.Text(phrase.Rehearsal)
-	} else if next, err := reconcile.NextRun(s.svc, s.now); err == nil && !next.IsZero() {
-		reason = "runs next at " + next.UTC().Format(time.RFC3339)
+		return phrase.Text(phrase.Rehearsal)
 	}
-	s.setConverged(api.ServiceScheduled, reason)
+	next := nextRunAt(s.svc, s.now)
+	if next == nil {
+		return s.Reason
+	}
+	when := next.AsTime().Format(time.RFC3339)
+	if next.AsTime().Before(s.now) { // the stack has just been started, for example, or its data is being moved
+		return "its next run has been due since " + when
+	}
+	return "runs next at " + when
 }
 
 func (s *summary) judgeRun(run *api.JobRun) {

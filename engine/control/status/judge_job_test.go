@@ -41,3 +41,27 @@ func TestAJobShowsTheRunOfAnOperator(t *testing.T) {
 		requireState(atRest)
 	}
 }
+
+func TestAJobNeverRunsNextInThePast(t *testing.T) {
+	w := simtest.New() // at noon
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	release := func(image string) {
+		t.Helper()
+		job := &api.ServiceSpec{
+			Name: "report", Mode: api.ModeJob, Task: web(1).Task,
+			Job: &api.JobPolicy{Schedule: "*/10 * * * *", StopsOnUpdate: true},
+		}
+		job.Task.Image = image
+		_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{job}}, "run")
+		require.NoError(t, err)
+	}
+	reasonAt := func(now time.Time) string { return status.Stack(w.State.View(), "app", now).Services[0].Reason }
+
+	release("v1")
+	require.Equal(t, "its next run has been due since 2030-01-01T12:10:00Z", reasonAt(w.Now.Add(15*time.Minute)))
+
+	// The run has outlasted the next time of its schedule. The leader has yet to end it for the release.
+	require.NoError(t, w.Advance(25*time.Minute))
+	release("v2")
+	require.Equal(t, "runs next at 2030-01-01T12:30:00Z", reasonAt(w.Now))
+}
