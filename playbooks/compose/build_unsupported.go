@@ -68,6 +68,9 @@ func (t *Target) needsUnbuiltImage(next *api.StackSpec, program *api.ServiceSpec
 	if s := spec.Find(next.Services, host); s.Mode == api.ModeReplicated && s.Replicas == 0 && s.Autoscale == nil {
 		return false
 	}
+	if t.IsStopped {
+		return true // its releases succeed without tasks, so they don't show that the image has ever existed
+	}
 	return !slices.Contains(t.pulledFor([]*api.ServiceSpec{program}, image), image)
 }
 

@@ -1,6 +1,7 @@
 package compose_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,6 +29,7 @@ func TestAnUnsupportedBuildNeedsItsImage(t *testing.T) {
 		"on a node":              {unnamed, "", found, nil, ""},
 		"maybe on a silent node": {unnamed, "", silent, nil, ""},
 		"deployed":               {unnamed, "shop-web", nil, nil, ""},
+		"deployed, but stopped":  {unnamed, "shop-web", absent, nil, "No available node has the image shop-web"},
 		"without tasks":          {"{build: ., deploy: {replicas: 0}}", "", nil, nil, ""},
 		"in another profile":     {"{build: ., profiles: [debug]}", "", nil, nil, ""},
 		"named, and on a node":   {named, "", found, nil, ""},
@@ -49,6 +51,7 @@ func TestAnUnsupportedBuildNeedsItsImage(t *testing.T) {
 					task.Build = &api.BuildSpec{}
 				}
 				target.Stack = &api.StackSpec{Services: []*api.ServiceSpec{{Name: "web", Task: task}}}
+				target.IsStopped = strings.HasSuffix(name, "stopped")
 				target.ReadReleases([]*api.Release{{Spec: target.Stack, Outcome: api.OutcomeSucceeded}})
 			}
 			err = target.RefuseMissingImages(r.Spec, p.Unsupported, func(s *api.StackSpec) ([]*api.ImageLookup, error) {

@@ -14,6 +14,8 @@ type Target struct {
 	Local bool
 	// Stack is the stack as it is deployed, or nil.
 	Stack *api.StackSpec
+	// IsStopped means that Stack is stopped. It is only set for RefuseMissingImages.
+	IsStopped bool
 	// Volumes are those that the cluster has for the stack, even if that is stopped or removed, with the services that
 	// have used them as far as that is known. A folder of a node has its absolute path as its name.
 	Volumes map[string][]string

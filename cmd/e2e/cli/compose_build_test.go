@@ -35,6 +35,12 @@ services:
 	}
 	require.NotContains(t, c.Orch("stack", "ls")+c.Orch("secret", "ls"), project)
 
+	// The release of a stopped stack succeeds without the image.
+	e2e.Says(t, c.Orch("deploy", path, "--no-start"), "the stack can't start while an image is missing")
+	out, err := c.Command("deploy", path).CombinedOutput()
+	require.Error(t, err)
+	e2e.Says(t, string(out), "nothing was changed, because an image is missing")
+
 	e2e.Must(t, e2e.Command(t, "docker", "tag", image, project+"-web").Run())
 	t.Cleanup(func() { e2e.Must(t, exec.Command("docker", "image", "rm", "-f", project+"-web").Run()) })
 	c.Orch("deploy", path)

@@ -86,8 +86,17 @@ func chooseBuilds(
 func checkMissingImages(
 	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, stack *api.StackSpec, p purpose,
 ) error {
-	if client == nil || r.Target().OldEngines {
+	target := r.Target()
+	if client == nil || target.OldEngines || len(r.Projects.Unsupported) == 0 {
 		return nil
+	}
+	if target.Stack != nil {
+		request := &api.ListServicesRequest{Stack: target.Stack.Name}
+		shown, err := clients.Call(cmd.Context(), client.ListServices, request)
+		if err != nil {
+			return fmt.Errorf("cannot find out whether stack %s is stopped: %w", target.Stack.Name, err)
+		}
+		target.IsStopped = slices.ContainsFunc(shown.Stacks, (*api.StackStatus).GetStopped)
 	}
 	lookUp := func(query *api.StackSpec) ([]*api.ImageLookup, error) {
 		found, err := clients.Call(cmd.Context(), client.FindImages, &api.FindImagesRequest{Spec: query, LookUp: true})
@@ -99,7 +108,7 @@ func checkMissingImages(
 		}
 		return found.Lookups, nil
 	}
-	err := r.Target().RefuseMissingImages(stack, r.Projects.Unsupported, lookUp)
+	err := target.RefuseMissingImages(stack, r.Projects.Unsupported, lookUp)
 	missing, isMissing := errors.AsType[*compose.Error](err)
 	if !isMissing {
 		return err
