@@ -2436,6 +2436,7 @@ type Ask struct {
 	//	*Ask_Folder
 	//	*Ask_Cleanup
 	//	*Ask_RegistryLogin
+	//	*Ask_Tag
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2656,6 +2657,15 @@ func (x *Ask) GetRegistryLogin() *RegistryLoginQuery {
 	return nil
 }
 
+func (x *Ask) GetTag() *TagQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Tag); ok {
+			return x.Tag
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2736,6 +2746,10 @@ type Ask_RegistryLogin struct {
 	RegistryLogin *RegistryLoginQuery `protobuf:"bytes,20,opt,name=registry_login,json=registryLogin,proto3,oneof"`
 }
 
+type Ask_Tag struct {
+	Tag *TagQuery `protobuf:"bytes,21,opt,name=tag,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2773,6 +2787,8 @@ func (*Ask_Folder) isAsk_What() {}
 func (*Ask_Cleanup) isAsk_What() {}
 
 func (*Ask_RegistryLogin) isAsk_What() {}
+
+func (*Ask_Tag) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -3139,6 +3155,7 @@ type Answer struct {
 	ErrorCode     string                 `protobuf:"bytes,17,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"` // only for a TargetQuery; as in BackupWork
 	Cleanup       *NodeCleanup           `protobuf:"bytes,18,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
 	RegistryLogin *RegistryLoginCheck    `protobuf:"bytes,19,opt,name=registry_login,json=registryLogin,proto3" json:"registry_login,omitempty"`
+	Tag           *TagAnswer             `protobuf:"bytes,20,opt,name=tag,proto3" json:"tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3302,6 +3319,13 @@ func (x *Answer) GetCleanup() *NodeCleanup {
 func (x *Answer) GetRegistryLogin() *RegistryLoginCheck {
 	if x != nil {
 		return x.RegistryLogin
+	}
+	return nil
+}
+
+func (x *Answer) GetTag() *TagAnswer {
+	if x != nil {
+		return x.Tag
 	}
 	return nil
 }
@@ -6133,7 +6157,7 @@ var File_engine_api_agent_proto protoreflect.FileDescriptor
 
 const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\xff\x03\n" +
+	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\xff\x03\n" +
 	"\fAgentMessage\x12&\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.orch.v1.HelloH\x00R\x05hello\x122\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x12.orch.v1.HeartbeatH\x00R\theartbeat\x12/\n" +
@@ -6396,7 +6420,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xad\b\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xda\b\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -6418,7 +6442,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\awritten\x18\x11 \x01(\v2\x15.orch.v1.WrittenQueryB\x04\x88\xb5\x18\rH\x00R\awritten\x124\n" +
 	"\x06folder\x18\x12 \x01(\v2\x14.orch.v1.FolderQueryB\x04\x88\xb5\x18\x0eH\x00R\x06folder\x127\n" +
 	"\acleanup\x18\x13 \x01(\v2\x15.orch.v1.CleanupQueryB\x04\x88\xb5\x18\x0eH\x00R\acleanup\x12J\n" +
-	"\x0eregistry_login\x18\x14 \x01(\v2\x1b.orch.v1.RegistryLoginQueryB\x04\x88\xb5\x18\x0eH\x00R\rregistryLoginB\x06\n" +
+	"\x0eregistry_login\x18\x14 \x01(\v2\x1b.orch.v1.RegistryLoginQueryB\x04\x88\xb5\x18\x0eH\x00R\rregistryLogin\x12+\n" +
+	"\x03tag\x18\x15 \x01(\v2\x11.orch.v1.TagQueryB\x04\x88\xb5\x18\x0eH\x00R\x03tagB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
@@ -6442,7 +6467,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xff\x06\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xab\a\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6466,7 +6491,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x11 \x01(\tB\x04\x88\xb5\x18\x0eR\terrorCode\x124\n" +
 	"\acleanup\x18\x12 \x01(\v2\x14.orch.v1.NodeCleanupB\x04\x88\xb5\x18\x0eR\acleanup\x12H\n" +
-	"\x0eregistry_login\x18\x13 \x01(\v2\x1b.orch.v1.RegistryLoginCheckB\x04\x88\xb5\x18\x0eR\rregistryLogin\"<\n" +
+	"\x0eregistry_login\x18\x13 \x01(\v2\x1b.orch.v1.RegistryLoginCheckB\x04\x88\xb5\x18\x0eR\rregistryLogin\x12*\n" +
+	"\x03tag\x18\x14 \x01(\v2\x12.orch.v1.TagAnswerB\x04\x88\xb5\x18\x0eR\x03tag\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -6838,19 +6864,21 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*TargetQuery)(nil),           // 100: orch.v1.TargetQuery
 	(*LoadQuery)(nil),             // 101: orch.v1.LoadQuery
 	(*RegistryLoginQuery)(nil),    // 102: orch.v1.RegistryLoginQuery
-	(*FileRef)(nil),               // 103: orch.v1.FileRef
-	(*Volume)(nil),                // 104: orch.v1.Volume
-	(*StaleFiles)(nil),            // 105: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 106: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 107: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 108: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 109: orch.v1.LoadReport
-	(*Symptom)(nil),               // 110: orch.v1.Symptom
-	(*RegistryLoginCheck)(nil),    // 111: orch.v1.RegistryLoginCheck
-	(*BackupRun)(nil),             // 112: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 113: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 114: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 115: orch.v1.HealthCheck
+	(*TagQuery)(nil),              // 103: orch.v1.TagQuery
+	(*FileRef)(nil),               // 104: orch.v1.FileRef
+	(*Volume)(nil),                // 105: orch.v1.Volume
+	(*StaleFiles)(nil),            // 106: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 107: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 108: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 109: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 110: orch.v1.LoadReport
+	(*Symptom)(nil),               // 111: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 112: orch.v1.RegistryLoginCheck
+	(*TagAnswer)(nil),             // 113: orch.v1.TagAnswer
+	(*BackupRun)(nil),             // 114: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 115: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 116: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 117: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
@@ -6940,71 +6968,73 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	26,  // 84: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
 	24,  // 85: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
 	102, // 86: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
-	103, // 87: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	104, // 88: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	85,  // 89: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	105, // 90: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	39,  // 91: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	53,  // 92: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	37,  // 93: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	31,  // 94: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	47,  // 95: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	106, // 96: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	107, // 97: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	108, // 98: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	109, // 99: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	59,  // 100: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	110, // 101: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	27,  // 102: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	25,  // 103: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	111, // 104: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
-	104, // 105: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	87,  // 106: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	104, // 107: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	31,  // 108: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	106, // 109: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	35,  // 110: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	112, // 111: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	113, // 112: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 113: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 114: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	82,  // 115: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	114, // 116: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	115, // 117: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	82,  // 118: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	40,  // 119: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	41,  // 120: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	82,  // 121: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	87,  // 122: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	82,  // 123: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	87,  // 124: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	45,  // 125: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	46,  // 126: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	87,  // 127: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	48,  // 128: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	50,  // 129: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	43,  // 130: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	51,  // 131: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	44,  // 132: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	49,  // 133: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	43,  // 134: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	87,  // 135: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	82,  // 136: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	87,  // 137: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	60,  // 138: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	87,  // 139: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	87,  // 140: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	63,  // 141: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	87,  // 142: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 143: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	62,  // 144: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 145: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	64,  // 146: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	145, // [145:147] is the sub-list for method output_type
-	143, // [143:145] is the sub-list for method input_type
-	143, // [143:143] is the sub-list for extension type_name
-	143, // [143:143] is the sub-list for extension extendee
-	0,   // [0:143] is the sub-list for field type_name
+	103, // 87: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
+	104, // 88: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	105, // 89: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	85,  // 90: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	106, // 91: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	39,  // 92: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	53,  // 93: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	37,  // 94: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	31,  // 95: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	47,  // 96: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	107, // 97: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	108, // 98: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	109, // 99: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	110, // 100: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	59,  // 101: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	111, // 102: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	27,  // 103: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	25,  // 104: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	112, // 105: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	113, // 106: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
+	105, // 107: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	87,  // 108: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	105, // 109: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	31,  // 110: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	107, // 111: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	35,  // 112: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	114, // 113: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	115, // 114: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 115: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 116: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	82,  // 117: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	116, // 118: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	117, // 119: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	82,  // 120: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	40,  // 121: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	41,  // 122: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	82,  // 123: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	87,  // 124: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	82,  // 125: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	87,  // 126: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	45,  // 127: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	46,  // 128: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	87,  // 129: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	48,  // 130: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	50,  // 131: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	43,  // 132: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	51,  // 133: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	44,  // 134: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	49,  // 135: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	43,  // 136: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	87,  // 137: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	82,  // 138: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	87,  // 139: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	60,  // 140: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	87,  // 141: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	87,  // 142: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	63,  // 143: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	87,  // 144: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 145: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	62,  // 146: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 147: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	64,  // 148: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	147, // [147:149] is the sub-list for method output_type
+	145, // [145:147] is the sub-list for method input_type
+	145, // [145:145] is the sub-list for extension type_name
+	145, // [145:145] is the sub-list for extension extendee
+	0,   // [0:145] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -7017,6 +7047,7 @@ func file_engine_api_agent_proto_init() {
 	file_engine_api_route_proto_init()
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_tag_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_image_proto_init()
 	file_engine_api_ingress_proto_init()
@@ -7073,6 +7104,7 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Folder)(nil),
 		(*Ask_Cleanup)(nil),
 		(*Ask_RegistryLogin)(nil),
+		(*Ask_Tag)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[31].OneofWrappers = []any{}
 	file_engine_api_agent_proto_msgTypes[54].OneofWrappers = []any{}

@@ -12580,7 +12580,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
 	"\vInfoRequest\"\xfc\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -13587,7 +13587,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\x9cX\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xddZ\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -13601,7 +13601,10 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vCommitImage\x12\x1b.orch.v1.CommitImageRequest\x1a\x1c.orch.v1.CommitImageResponse\"\x18ҵ\x18\x14\b\x03\x1a\x10\n" +
 	"\x04push\x12\ban image0\x01\x12M\n" +
 	"\n" +
-	"ListImages\x12\x1a.orch.v1.ListImagesRequest\x1a\x1b.orch.v1.ListImagesResponse\"\x06ҵ\x18\x02\b\x02\x12Y\n" +
+	"ListImages\x12\x1a.orch.v1.ListImagesRequest\x1a\x1b.orch.v1.ListImagesResponse\"\x06ҵ\x18\x02\b\x02\x12e\n" +
+	"\x12ListImageStandings\x12\".orch.v1.ListImageStandingsRequest\x1a#.orch.v1.ListImageStandingsResponse\"\x06ҵ\x18\x02\b\x02\x12q\n" +
+	"\fSetTagChecks\x12\x1c.orch.v1.SetTagChecksRequest\x1a\x1d.orch.v1.SetTagChecksResponse\"$ҵ\x18 \b\x04\x1a\x1c\n" +
+	"\x06change\x12\x12the checks of tags\x12Y\n" +
 	"\x0ePlanImagePrune\x12\x1e.orch.v1.PlanImagePruneRequest\x1a\x1f.orch.v1.PlanImagePruneResponse\"\x06ҵ\x18\x02\b\x02\x12a\n" +
 	"\vPruneImages\x12\x1b.orch.v1.PruneImagesRequest\x1a\x1c.orch.v1.PruneImagesResponse\"\x17ҵ\x18\x13\b\x04\x1a\x0f\n" +
 	"\x05prune\x12\x06images\x12x\n" +
@@ -13672,7 +13675,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bSetStack\x12\x18.orch.v1.SetStackRequest\x1a\x19.orch.v1.SetStackResponse\"\x1eҵ\x18\x1a\b\x03\x1a\x16\n" +
 	"\a$action\x12\vstack $name\x12j\n" +
 	"\rRollbackStack\x12\x1d.orch.v1.RollbackStackRequest\x1a\x16.orch.v1.ApplyResponse\"\"ҵ\x18\x1e\b\x03(\x01\x1a\x18\n" +
-	"\brollback\x12\fstack $stack\x12\\\n" +
+	"\brollback\x12\fstack $stack\x12e\n" +
+	"\fRefreshStack\x12\x1c.orch.v1.RefreshStackRequest\x1a\x16.orch.v1.ApplyResponse\"\x1fҵ\x18\x1b\b\x03\x1a\x17\n" +
+	"\arefresh\x12\fstack $stack\x12\\\n" +
 	"\fScaleService\x12\x1c.orch.v1.ScaleServiceRequest\x1a\x16.orch.v1.ApplyResponse\"\x16ҵ\x18\x12\b\x03\x1a\x0e\n" +
 	"\x05scale\x12\x05stack\x12M\n" +
 	"\n" +
@@ -14080,50 +14085,55 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*PushLayerRequest)(nil),                // 272: orch.v1.PushLayerRequest
 	(*CommitImageRequest)(nil),              // 273: orch.v1.CommitImageRequest
 	(*ListImagesRequest)(nil),               // 274: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 275: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 276: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 277: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 278: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 279: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 280: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 281: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 282: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 283: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 284: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 285: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 286: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 287: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 288: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 289: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 290: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 291: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 292: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 293: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 294: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 295: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 296: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 297: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 298: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 299: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 300: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 301: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 302: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 303: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 304: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 305: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 306: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 307: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 308: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 309: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 310: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 311: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 312: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 313: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 314: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 315: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 316: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 317: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 318: orch.v1.Membership
+	(*ListImageStandingsRequest)(nil),       // 275: orch.v1.ListImageStandingsRequest
+	(*SetTagChecksRequest)(nil),             // 276: orch.v1.SetTagChecksRequest
+	(*PlanImagePruneRequest)(nil),           // 277: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 278: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 279: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 280: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 281: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 282: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 283: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 284: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 285: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 286: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 287: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 288: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 289: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 290: orch.v1.DeleteBackupsRequest
+	(*RefreshStackRequest)(nil),             // 291: orch.v1.RefreshStackRequest
+	(*TunnelFrame)(nil),                     // 292: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 293: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 294: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 295: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 296: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 297: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 298: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 299: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 300: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 301: orch.v1.ListImagesResponse
+	(*ListImageStandingsResponse)(nil),      // 302: orch.v1.ListImageStandingsResponse
+	(*SetTagChecksResponse)(nil),            // 303: orch.v1.SetTagChecksResponse
+	(*PlanImagePruneResponse)(nil),          // 304: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 305: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 306: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 307: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 308: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 309: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 310: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 311: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 312: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 313: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 314: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 315: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 316: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 317: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 318: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 319: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 320: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 321: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 322: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 323: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	207, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -14334,234 +14344,240 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	272, // 205: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
 	273, // 206: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
 	274, // 207: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	275, // 208: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	276, // 209: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	277, // 210: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	278, // 211: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	279, // 212: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 213: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 214: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 215: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 216: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 217: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 218: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 219: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 220: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 221: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 222: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 223: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 224: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 225: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 226: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 227: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 228: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 229: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 230: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 231: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 232: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 233: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 234: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 235: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 236: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 237: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	280, // 238: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	281, // 239: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	282, // 240: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	283, // 241: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	284, // 242: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	285, // 243: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	286, // 244: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	287, // 245: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	288, // 246: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 247: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 248: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 249: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 250: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 251: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 252: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 253: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 254: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 255: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 256: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 257: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 258: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 259: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 260: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 261: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 262: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 263: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 264: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 265: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 266: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 267: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	289, // 268: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	290, // 269: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 270: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 271: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 272: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 273: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 274: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 275: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 276: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 277: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	170, // 278: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	172, // 279: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	174, // 280: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	176, // 281: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	178, // 282: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	180, // 283: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	182, // 284: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	291, // 285: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	292, // 286: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	293, // 287: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	186, // 288: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	188, // 289: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	184, // 290: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 291: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 292: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 293: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 294: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 295: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 296: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 297: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 298: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 299: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 300: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 301: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 302: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 303: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 304: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 305: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 306: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 307: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 308: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 309: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 310: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 311: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 312: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 313: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 314: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	189, // 315: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 316: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 317: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 318: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 319: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	294, // 320: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	295, // 321: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	296, // 322: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	297, // 323: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	298, // 324: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	299, // 325: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	300, // 326: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	301, // 327: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	302, // 328: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	303, // 329: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 330: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 331: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 332: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 333: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 334: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 335: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 336: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 337: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 338: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 339: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 340: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 341: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 342: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 343: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 344: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 345: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 346: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 347: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 348: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 349: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 350: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 351: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 352: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 353: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 354: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	304, // 355: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	305, // 356: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	306, // 357: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	307, // 358: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	308, // 359: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	309, // 360: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	310, // 361: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	311, // 362: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	312, // 363: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 364: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 365: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 366: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 367: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 368: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 369: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 370: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 371: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 372: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 373: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 374: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 375: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 376: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 377: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 378: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 379: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 380: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 381: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	313, // 382: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 383: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 384: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	289, // 385: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	314, // 386: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 387: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 388: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 389: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 390: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 391: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 392: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 393: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 394: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	171, // 395: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	173, // 396: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	175, // 397: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	177, // 398: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	179, // 399: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	181, // 400: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	183, // 401: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	315, // 402: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	316, // 403: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	317, // 404: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	187, // 405: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	187, // 406: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 407: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 408: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 409: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 410: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 411: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 412: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 413: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 414: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 415: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	318, // 416: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 417: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 418: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 419: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 420: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 421: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 422: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 423: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 424: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 425: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 426: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	257, // 427: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 428: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	258, // 429: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 430: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 431: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	190, // 432: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 433: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	317, // [317:434] is the sub-list for method output_type
-	200, // [200:317] is the sub-list for method input_type
+	275, // 208: orch.v1.ClusterService.ListImageStandings:input_type -> orch.v1.ListImageStandingsRequest
+	276, // 209: orch.v1.ClusterService.SetTagChecks:input_type -> orch.v1.SetTagChecksRequest
+	277, // 210: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	278, // 211: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	279, // 212: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	280, // 213: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	281, // 214: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 215: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 216: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 217: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 218: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 219: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 220: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 221: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 222: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 223: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 224: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 225: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 226: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 227: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 228: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 229: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 230: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 231: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 232: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 233: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 234: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 235: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 236: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 237: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 238: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 239: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	282, // 240: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	283, // 241: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	284, // 242: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	285, // 243: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	286, // 244: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	287, // 245: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	288, // 246: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	289, // 247: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	290, // 248: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 249: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 250: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 251: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 252: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 253: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 254: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	291, // 255: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
+	64,  // 256: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 257: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 258: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 259: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 260: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 261: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 262: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 263: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 264: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 265: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 266: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 267: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 268: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 269: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 270: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	292, // 271: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	293, // 272: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 273: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 274: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 275: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 276: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 277: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 278: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 279: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 280: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	170, // 281: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	172, // 282: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	174, // 283: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	176, // 284: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	178, // 285: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	180, // 286: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	182, // 287: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	294, // 288: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	295, // 289: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	296, // 290: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	186, // 291: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	188, // 292: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	184, // 293: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 294: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 295: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 296: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 297: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 298: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 299: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 300: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 301: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 302: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 303: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 304: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 305: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 306: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 307: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 308: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 309: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 310: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 311: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 312: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 313: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 314: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 315: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 316: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 317: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	189, // 318: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 319: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 320: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 321: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 322: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	297, // 323: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	298, // 324: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	299, // 325: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	300, // 326: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	301, // 327: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	302, // 328: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
+	303, // 329: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
+	304, // 330: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	305, // 331: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	306, // 332: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	307, // 333: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	308, // 334: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 335: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 336: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 337: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 338: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 339: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 340: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 341: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 342: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 343: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 344: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 345: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 346: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 347: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 348: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 349: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 350: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 351: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 352: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 353: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 354: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 355: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 356: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 357: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 358: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 359: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	309, // 360: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	310, // 361: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	311, // 362: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	312, // 363: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	313, // 364: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	314, // 365: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	315, // 366: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	316, // 367: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	317, // 368: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 369: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 370: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 371: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 372: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 373: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 374: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 375: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
+	13,  // 376: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 377: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 378: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 379: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 380: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 381: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 382: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 383: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 384: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 385: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 386: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 387: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	318, // 388: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 389: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 390: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	292, // 391: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	319, // 392: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 393: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 394: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 395: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 396: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 397: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 398: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 399: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 400: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	171, // 401: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	173, // 402: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	175, // 403: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	177, // 404: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	179, // 405: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	181, // 406: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	183, // 407: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	320, // 408: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	321, // 409: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	322, // 410: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	187, // 411: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	187, // 412: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 413: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 414: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 415: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 416: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 417: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 418: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 419: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 420: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 421: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	323, // 422: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 423: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 424: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 425: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 426: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 427: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 428: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 429: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 430: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 431: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 432: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	257, // 433: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 434: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	258, // 435: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 436: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 437: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	190, // 438: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 439: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	320, // [320:440] is the sub-list for method output_type
+	200, // [200:320] is the sub-list for method input_type
 	200, // [200:200] is the sub-list for extension type_name
 	200, // [200:200] is the sub-list for extension extendee
 	0,   // [0:200] is the sub-list for field type_name
@@ -14587,6 +14603,7 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_route_proto_init()
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_tag_proto_init()
 	file_engine_api_verdict_proto_init()
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()

@@ -12,6 +12,7 @@ package api
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -82,6 +83,7 @@ type Command struct {
 	//	*Command_ChangeProblems
 	//	*Command_ChangeAcknowledgements
 	//	*Command_PutReview
+	//	*Command_ChangeTags
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -586,6 +588,15 @@ func (x *Command) GetPutReview() *PutReview {
 	return nil
 }
 
+func (x *Command) GetChangeTags() *ChangeTags {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeTags); ok {
+			return x.ChangeTags
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -787,6 +798,10 @@ type Command_PutReview struct {
 	PutReview *PutReview `protobuf:"bytes,59,opt,name=put_review,json=putReview,proto3,oneof"`
 }
 
+type Command_ChangeTags struct {
+	ChangeTags *ChangeTags `protobuf:"bytes,60,opt,name=change_tags,json=changeTags,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -884,6 +899,8 @@ func (*Command_ChangeProblems) isCommand_Kind() {}
 func (*Command_ChangeAcknowledgements) isCommand_Kind() {}
 
 func (*Command_PutReview) isCommand_Kind() {}
+
+func (*Command_ChangeTags) isCommand_Kind() {}
 
 // PutSecretRotation starts or advances the rotation of a secret, in one entry with what that step does. It is refused
 // unless the rotation's generation is the stored one (0: there is none), and `expected` is the secret's current value.
@@ -1284,16 +1301,17 @@ func (x *MarkWebhook) GetError() string {
 // SetCluster changes the CA or the lock. It is refused if the cluster's generation
 // is not the expected one. Empty fields are unchanged.
 type SetCluster struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Generation     uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"` // expected
-	Trust          *Trust                 `protobuf:"bytes,2,opt,name=trust,proto3" json:"trust,omitempty"`
-	UnlockKey      []byte                 `protobuf:"bytes,3,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
-	ClearUnlockKey bool                   `protobuf:"varint,4,opt,name=clear_unlock_key,json=clearUnlockKey,proto3" json:"clear_unlock_key,omitempty"`
-	Version        uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"` // newest command set that every voter supports
-	Lineage        *Lineage               `protobuf:"bytes,6,opt,name=lineage,proto3" json:"lineage,omitempty"`  // only a restore sets it
-	LogArchiveSize *uint64                `protobuf:"varint,7,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Generation       uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"` // expected
+	Trust            *Trust                 `protobuf:"bytes,2,opt,name=trust,proto3" json:"trust,omitempty"`
+	UnlockKey        []byte                 `protobuf:"bytes,3,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
+	ClearUnlockKey   bool                   `protobuf:"varint,4,opt,name=clear_unlock_key,json=clearUnlockKey,proto3" json:"clear_unlock_key,omitempty"`
+	Version          uint32                 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"` // newest command set that every voter supports
+	Lineage          *Lineage               `protobuf:"bytes,6,opt,name=lineage,proto3" json:"lineage,omitempty"`  // only a restore sets it
+	LogArchiveSize   *uint64                `protobuf:"varint,7,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"`
+	TagCheckInterval *durationpb.Duration   `protobuf:"bytes,8,opt,name=tag_check_interval,json=tagCheckInterval,proto3" json:"tag_check_interval,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SetCluster) Reset() {
@@ -1373,6 +1391,13 @@ func (x *SetCluster) GetLogArchiveSize() uint64 {
 		return *x.LogArchiveSize
 	}
 	return 0
+}
+
+func (x *SetCluster) GetTagCheckInterval() *durationpb.Duration {
+	if x != nil {
+		return x.TagCheckInterval
+	}
+	return nil
 }
 
 // RemoveTokens revokes the tokens of a role, one token by id, or all that have
@@ -3191,6 +3216,7 @@ type Record struct {
 	//	*Record_VolumeNames
 	//	*Record_Problem
 	//	*Record_Acknowledgement
+	//	*Record_Tag
 	Row           isRecord_Row `protobuf_oneof:"row"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3530,6 +3556,15 @@ func (x *Record) GetAcknowledgement() *Acknowledgement {
 	return nil
 }
 
+func (x *Record) GetTag() *Tag {
+	if x != nil {
+		if x, ok := x.Row.(*Record_Tag); ok {
+			return x.Tag
+		}
+	}
+	return nil
+}
+
 type isRecord_Row interface {
 	isRecord_Row()
 }
@@ -3666,6 +3701,10 @@ type Record_Acknowledgement struct {
 	Acknowledgement *Acknowledgement `protobuf:"bytes,44,opt,name=acknowledgement,proto3,oneof"`
 }
 
+type Record_Tag struct {
+	Tag *Tag `protobuf:"bytes,45,opt,name=tag,proto3,oneof"`
+}
+
 func (*Record_Cluster) isRecord_Row() {}
 
 func (*Record_Node) isRecord_Row() {}
@@ -3731,6 +3770,8 @@ func (*Record_VolumeNames) isRecord_Row() {}
 func (*Record_Problem) isRecord_Row() {}
 
 func (*Record_Acknowledgement) isRecord_Row() {}
+
+func (*Record_Tag) isRecord_Row() {}
 
 // StartConsole creates the task of a console, and its version. Changes stop and delete it like any other task.
 type StartConsole struct {
@@ -3829,7 +3870,7 @@ var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xd0\x19\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\x8e\x1a\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x123\n" +
@@ -3892,7 +3933,9 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x0fchange_problems\x189 \x01(\v2\x17.orch.v1.ChangeProblemsB\x04\x88\xb5\x18\rH\x00R\x0echangeProblems\x12`\n" +
 	"\x17change_acknowledgements\x18: \x01(\v2\x1f.orch.v1.ChangeAcknowledgementsB\x04\x88\xb5\x18\x0eH\x00R\x16changeAcknowledgements\x129\n" +
 	"\n" +
-	"put_review\x18; \x01(\v2\x12.orch.v1.PutReviewB\x04\x88\xb5\x18\x0eH\x00R\tputReviewB\x06\n" +
+	"put_review\x18; \x01(\v2\x12.orch.v1.PutReviewB\x04\x88\xb5\x18\x0eH\x00R\tputReview\x12<\n" +
+	"\vchange_tags\x18< \x01(\v2\x13.orch.v1.ChangeTagsB\x04\x88\xb5\x18\x0eH\x00R\n" +
+	"changeTagsB\x06\n" +
 	"\x04kind\"\xdb\x01\n" +
 	"\x11PutSecretRotation\x129\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vR\brotation\x12 \n" +
@@ -3920,7 +3963,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\vMarkWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xb1\x02\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\x80\x03\n" +
 	"\n" +
 	"SetCluster\x12\x1e\n" +
 	"\n" +
@@ -3932,7 +3975,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x10clear_unlock_key\x18\x04 \x01(\bR\x0eclearUnlockKey\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\rR\aversion\x120\n" +
 	"\alineage\x18\x06 \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\x123\n" +
-	"\x10log_archive_size\x18\a \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01B\x13\n" +
+	"\x10log_archive_size\x18\a \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01\x12M\n" +
+	"\x12tag_check_interval\x18\b \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\x0eR\x10tagCheckIntervalB\x13\n" +
 	"\x11_log_archive_size\"L\n" +
 	"\fRemoveTokens\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x0e\n" +
@@ -4098,7 +4142,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x04full\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x04full\">\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd7\r\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xff\r\n" +
 	"\x06Record\x12,\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterH\x00R\acluster\x12#\n" +
 	"\x04node\x18\x02 \x01(\v2\r.orch.v1.NodeH\x00R\x04node\x12&\n" +
@@ -4135,7 +4179,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"backup_run\x18( \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vH\x00R\tbackupRun\x12?\n" +
 	"\fvolume_names\x18* \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fH\x00R\vvolumeNames\x122\n" +
 	"\aproblem\x18+ \x01(\v2\x10.orch.v1.ProblemB\x04\x88\xb5\x18\rH\x00R\aproblem\x12J\n" +
-	"\x0facknowledgement\x18, \x01(\v2\x18.orch.v1.AcknowledgementB\x04\x88\xb5\x18\x0eH\x00R\x0facknowledgementB\x05\n" +
+	"\x0facknowledgement\x18, \x01(\v2\x18.orch.v1.AcknowledgementB\x04\x88\xb5\x18\x0eH\x00R\x0facknowledgement\x12&\n" +
+	"\x03tag\x18- \x01(\v2\f.orch.v1.TagB\x04\x88\xb5\x18\x0eH\x00R\x03tagB\x05\n" +
 	"\x03row\"\xee\x02\n" +
 	"\fStartConsole\x12#\n" +
 	"\n" +
@@ -4226,43 +4271,46 @@ var file_engine_api_command_proto_goTypes = []any{
 	(*ChangeBackups)(nil),          // 59: orch.v1.ChangeBackups
 	(*ChangeProblems)(nil),         // 60: orch.v1.ChangeProblems
 	(*ChangeAcknowledgements)(nil), // 61: orch.v1.ChangeAcknowledgements
-	(*SecretRotation)(nil),         // 62: orch.v1.SecretRotation
-	(*Alert)(nil),                  // 63: orch.v1.Alert
-	(*Regression)(nil),             // 64: orch.v1.Regression
-	(*ScaleChange)(nil),            // 65: orch.v1.ScaleChange
-	(*Trust)(nil),                  // 66: orch.v1.Trust
-	(*Lineage)(nil),                // 67: orch.v1.Lineage
-	(*Certificate)(nil),            // 68: orch.v1.Certificate
-	(*Issuer)(nil),                 // 69: orch.v1.Issuer
-	(*ReportStatus)(nil),           // 70: orch.v1.ReportStatus
-	(*NodeFacts)(nil),              // 71: orch.v1.NodeFacts
-	(*Phrase)(nil),                 // 72: orch.v1.Phrase
-	(*PublicAddress)(nil),          // 73: orch.v1.PublicAddress
-	(*Release)(nil),                // 74: orch.v1.Release
-	(*Bundle)(nil),                 // 75: orch.v1.Bundle
-	(*VolumeNames)(nil),            // 76: orch.v1.VolumeNames
-	(*Slot)(nil),                   // 77: orch.v1.Slot
-	(*Task)(nil),                   // 78: orch.v1.Task
-	(*CiToken)(nil),                // 79: orch.v1.CiToken
-	(*Maintenance)(nil),            // 80: orch.v1.Maintenance
-	(TaskDesired)(0),               // 81: orch.v1.TaskDesired
-	(*Wait)(nil),                   // 82: orch.v1.Wait
-	(*Revision)(nil),               // 83: orch.v1.Revision
-	(*JobRun)(nil),                 // 84: orch.v1.JobRun
-	(*Op)(nil),                     // 85: orch.v1.Op
-	(*ReleaseStep)(nil),            // 86: orch.v1.ReleaseStep
-	(*Stack)(nil),                  // 87: orch.v1.Stack
-	(*Service)(nil),                // 88: orch.v1.Service
-	(*Version)(nil),                // 89: orch.v1.Version
-	(*Rollout)(nil),                // 90: orch.v1.Rollout
-	(*Network)(nil),                // 91: orch.v1.Network
-	(*Volume)(nil),                 // 92: orch.v1.Volume
-	(*Allowance)(nil),              // 93: orch.v1.Allowance
-	(*Backup)(nil),                 // 94: orch.v1.Backup
-	(*BackupRun)(nil),              // 95: orch.v1.BackupRun
-	(*Problem)(nil),                // 96: orch.v1.Problem
-	(*Acknowledgement)(nil),        // 97: orch.v1.Acknowledgement
-	(*TaskSpec)(nil),               // 98: orch.v1.TaskSpec
+	(*ChangeTags)(nil),             // 62: orch.v1.ChangeTags
+	(*SecretRotation)(nil),         // 63: orch.v1.SecretRotation
+	(*Alert)(nil),                  // 64: orch.v1.Alert
+	(*Regression)(nil),             // 65: orch.v1.Regression
+	(*ScaleChange)(nil),            // 66: orch.v1.ScaleChange
+	(*Trust)(nil),                  // 67: orch.v1.Trust
+	(*Lineage)(nil),                // 68: orch.v1.Lineage
+	(*durationpb.Duration)(nil),    // 69: google.protobuf.Duration
+	(*Certificate)(nil),            // 70: orch.v1.Certificate
+	(*Issuer)(nil),                 // 71: orch.v1.Issuer
+	(*ReportStatus)(nil),           // 72: orch.v1.ReportStatus
+	(*NodeFacts)(nil),              // 73: orch.v1.NodeFacts
+	(*Phrase)(nil),                 // 74: orch.v1.Phrase
+	(*PublicAddress)(nil),          // 75: orch.v1.PublicAddress
+	(*Release)(nil),                // 76: orch.v1.Release
+	(*Bundle)(nil),                 // 77: orch.v1.Bundle
+	(*VolumeNames)(nil),            // 78: orch.v1.VolumeNames
+	(*Slot)(nil),                   // 79: orch.v1.Slot
+	(*Task)(nil),                   // 80: orch.v1.Task
+	(*CiToken)(nil),                // 81: orch.v1.CiToken
+	(*Maintenance)(nil),            // 82: orch.v1.Maintenance
+	(TaskDesired)(0),               // 83: orch.v1.TaskDesired
+	(*Wait)(nil),                   // 84: orch.v1.Wait
+	(*Revision)(nil),               // 85: orch.v1.Revision
+	(*JobRun)(nil),                 // 86: orch.v1.JobRun
+	(*Op)(nil),                     // 87: orch.v1.Op
+	(*ReleaseStep)(nil),            // 88: orch.v1.ReleaseStep
+	(*Stack)(nil),                  // 89: orch.v1.Stack
+	(*Service)(nil),                // 90: orch.v1.Service
+	(*Version)(nil),                // 91: orch.v1.Version
+	(*Rollout)(nil),                // 92: orch.v1.Rollout
+	(*Network)(nil),                // 93: orch.v1.Network
+	(*Volume)(nil),                 // 94: orch.v1.Volume
+	(*Allowance)(nil),              // 95: orch.v1.Allowance
+	(*Backup)(nil),                 // 96: orch.v1.Backup
+	(*BackupRun)(nil),              // 97: orch.v1.BackupRun
+	(*Problem)(nil),                // 98: orch.v1.Problem
+	(*Acknowledgement)(nil),        // 99: orch.v1.Acknowledgement
+	(*Tag)(nil),                    // 100: orch.v1.Tag
+	(*TaskSpec)(nil),               // 101: orch.v1.TaskSpec
 }
 var file_engine_api_command_proto_depIdxs = []int32{
 	39,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
@@ -4316,96 +4364,99 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	60,  // 48: orch.v1.Command.change_problems:type_name -> orch.v1.ChangeProblems
 	61,  // 49: orch.v1.Command.change_acknowledgements:type_name -> orch.v1.ChangeAcknowledgements
 	3,   // 50: orch.v1.Command.put_review:type_name -> orch.v1.PutReview
-	62,  // 51: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
-	43,  // 52: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
-	16,  // 53: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
-	63,  // 54: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	64,  // 55: orch.v1.PutReview.mark:type_name -> orch.v1.Regression
-	64,  // 56: orch.v1.PutReview.failing:type_name -> orch.v1.Regression
-	65,  // 57: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
-	66,  // 58: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	67,  // 59: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
-	68,  // 60: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	69,  // 61: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	70,  // 62: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	35,  // 63: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	71,  // 64: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	72,  // 65: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	73,  // 66: orch.v1.SetNode.public_address:type_name -> orch.v1.PublicAddress
-	74,  // 67: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	75,  // 68: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	36,  // 69: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	43,  // 70: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	50,  // 71: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	76,  // 72: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
-	77,  // 73: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	78,  // 74: orch.v1.Changes.create:type_name -> orch.v1.Task
-	24,  // 75: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	26,  // 76: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	25,  // 77: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	27,  // 78: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	50,  // 79: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	59,  // 80: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	45,  // 81: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	79,  // 82: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	56,  // 83: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	80,  // 84: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	81,  // 85: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	82,  // 86: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	83,  // 87: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	72,  // 88: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	72,  // 89: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	72,  // 90: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	37,  // 91: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	84,  // 92: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	85,  // 93: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	85,  // 94: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	77,  // 95: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	85,  // 96: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	25,  // 97: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	72,  // 98: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	86,  // 99: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	72,  // 100: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	41,  // 101: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	42,  // 102: orch.v1.Record.node:type_name -> orch.v1.Node
-	87,  // 103: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	74,  // 104: orch.v1.Record.release:type_name -> orch.v1.Release
-	88,  // 105: orch.v1.Record.service:type_name -> orch.v1.Service
-	89,  // 106: orch.v1.Record.version:type_name -> orch.v1.Version
-	77,  // 107: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	78,  // 108: orch.v1.Record.task:type_name -> orch.v1.Task
-	90,  // 109: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	43,  // 110: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	75,  // 111: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	44,  // 112: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	45,  // 113: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	91,  // 114: orch.v1.Record.network:type_name -> orch.v1.Network
-	46,  // 115: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	69,  // 116: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	68,  // 117: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	47,  // 118: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	48,  // 119: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	40,  // 120: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	62,  // 121: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	92,  // 122: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	51,  // 123: orch.v1.Record.image:type_name -> orch.v1.Image
-	53,  // 124: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	93,  // 125: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	56,  // 126: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	79,  // 127: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	57,  // 128: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	94,  // 129: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	95,  // 130: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	76,  // 131: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
-	96,  // 132: orch.v1.Record.problem:type_name -> orch.v1.Problem
-	97,  // 133: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
-	98,  // 134: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
-	38,  // 135: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
-	136, // [136:136] is the sub-list for method output_type
-	136, // [136:136] is the sub-list for method input_type
-	136, // [136:136] is the sub-list for extension type_name
-	136, // [136:136] is the sub-list for extension extendee
-	0,   // [0:136] is the sub-list for field type_name
+	62,  // 51: orch.v1.Command.change_tags:type_name -> orch.v1.ChangeTags
+	63,  // 52: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
+	43,  // 53: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
+	16,  // 54: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
+	64,  // 55: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	65,  // 56: orch.v1.PutReview.mark:type_name -> orch.v1.Regression
+	65,  // 57: orch.v1.PutReview.failing:type_name -> orch.v1.Regression
+	66,  // 58: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
+	67,  // 59: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	68,  // 60: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
+	69,  // 61: orch.v1.SetCluster.tag_check_interval:type_name -> google.protobuf.Duration
+	70,  // 62: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	71,  // 63: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	72,  // 64: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	35,  // 65: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	73,  // 66: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	74,  // 67: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	75,  // 68: orch.v1.SetNode.public_address:type_name -> orch.v1.PublicAddress
+	76,  // 69: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	77,  // 70: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	36,  // 71: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	43,  // 72: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	50,  // 73: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
+	78,  // 74: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
+	79,  // 75: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	80,  // 76: orch.v1.Changes.create:type_name -> orch.v1.Task
+	24,  // 77: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	26,  // 78: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	25,  // 79: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	27,  // 80: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	50,  // 81: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	59,  // 82: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	45,  // 83: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	81,  // 84: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	56,  // 85: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	82,  // 86: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	83,  // 87: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	84,  // 88: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	85,  // 89: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	74,  // 90: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	74,  // 91: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	74,  // 92: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	37,  // 93: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	86,  // 94: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	87,  // 95: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	87,  // 96: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	79,  // 97: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	87,  // 98: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	25,  // 99: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	74,  // 100: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	88,  // 101: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	74,  // 102: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	41,  // 103: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	42,  // 104: orch.v1.Record.node:type_name -> orch.v1.Node
+	89,  // 105: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	76,  // 106: orch.v1.Record.release:type_name -> orch.v1.Release
+	90,  // 107: orch.v1.Record.service:type_name -> orch.v1.Service
+	91,  // 108: orch.v1.Record.version:type_name -> orch.v1.Version
+	79,  // 109: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	80,  // 110: orch.v1.Record.task:type_name -> orch.v1.Task
+	92,  // 111: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	43,  // 112: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	77,  // 113: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	44,  // 114: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	45,  // 115: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	93,  // 116: orch.v1.Record.network:type_name -> orch.v1.Network
+	46,  // 117: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	71,  // 118: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	70,  // 119: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	47,  // 120: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	48,  // 121: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	40,  // 122: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	63,  // 123: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	94,  // 124: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	51,  // 125: orch.v1.Record.image:type_name -> orch.v1.Image
+	53,  // 126: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	95,  // 127: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	56,  // 128: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	81,  // 129: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	57,  // 130: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	96,  // 131: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	97,  // 132: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	78,  // 133: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
+	98,  // 134: orch.v1.Record.problem:type_name -> orch.v1.Problem
+	99,  // 135: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
+	100, // 136: orch.v1.Record.tag:type_name -> orch.v1.Tag
+	101, // 137: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	38,  // 138: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	139, // [139:139] is the sub-list for method output_type
+	139, // [139:139] is the sub-list for method input_type
+	139, // [139:139] is the sub-list for extension type_name
+	139, // [139:139] is the sub-list for extension extendee
+	0,   // [0:139] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -4419,6 +4470,7 @@ func file_engine_api_command_proto_init() {
 	file_engine_api_registry_proto_init()
 	file_engine_api_route_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_tag_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_state_proto_init()
 	file_engine_api_volume_proto_init()
@@ -4473,6 +4525,7 @@ func file_engine_api_command_proto_init() {
 		(*Command_ChangeProblems)(nil),
 		(*Command_ChangeAcknowledgements)(nil),
 		(*Command_PutReview)(nil),
+		(*Command_ChangeTags)(nil),
 	}
 	file_engine_api_command_proto_msgTypes[8].OneofWrappers = []any{}
 	file_engine_api_command_proto_msgTypes[33].OneofWrappers = []any{
@@ -4509,6 +4562,7 @@ func file_engine_api_command_proto_init() {
 		(*Record_VolumeNames)(nil),
 		(*Record_Problem)(nil),
 		(*Record_Acknowledgement)(nil),
+		(*Record_Tag)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -282,7 +282,8 @@ type ServiceSpec struct {
 	// While no task is ready, its name and its published ports lead to the tasks that run.
 	ServeUnready bool `protobuf:"varint,27,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`
 	// task.drain has the default's value, but was set, so it also limits tasks that are scaled away.
-	FixedDrain    bool `protobuf:"varint,35,opt,name=fixed_drain,json=fixedDrain,proto3" json:"fixed_drain,omitempty"`
+	FixedDrain    bool           `protobuf:"varint,35,opt,name=fixed_drain,json=fixedDrain,proto3" json:"fixed_drain,omitempty"`
+	Refresh       *RefreshPolicy `protobuf:"bytes,36,opt,name=refresh,proto3" json:"refresh,omitempty"` // unset: only operators install newer images
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,6 +486,67 @@ func (x *ServiceSpec) GetFixedDrain() bool {
 	return false
 }
 
+func (x *ServiceSpec) GetRefresh() *RefreshPolicy {
+	if x != nil {
+		return x.Refresh
+	}
+	return nil
+}
+
+// RefreshPolicy says when the cluster installs the newer images of a service's tags by itself.
+type RefreshPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Hours string                 `protobuf:"bytes,1,opt,name=hours,proto3" json:"hours,omitempty"` // in which a refresh may begin, as package hours reads them
+	// How long ago a check must have first seen an image.
+	MinAge        *durationpb.Duration `protobuf:"bytes,2,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefreshPolicy) Reset() {
+	*x = RefreshPolicy{}
+	mi := &file_engine_api_spec_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefreshPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefreshPolicy) ProtoMessage() {}
+
+func (x *RefreshPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefreshPolicy.ProtoReflect.Descriptor instead.
+func (*RefreshPolicy) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RefreshPolicy) GetHours() string {
+	if x != nil {
+		return x.Hours
+	}
+	return ""
+}
+
+func (x *RefreshPolicy) GetMinAge() *durationpb.Duration {
+	if x != nil {
+		return x.MinAge
+	}
+	return nil
+}
+
 // AutoscaleSpec says how the engine sets the count of a replicated service.
 type AutoscaleSpec struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -504,7 +566,7 @@ type AutoscaleSpec struct {
 
 func (x *AutoscaleSpec) Reset() {
 	*x = AutoscaleSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[3]
+	mi := &file_engine_api_spec_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +578,7 @@ func (x *AutoscaleSpec) String() string {
 func (*AutoscaleSpec) ProtoMessage() {}
 
 func (x *AutoscaleSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[3]
+	mi := &file_engine_api_spec_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +591,7 @@ func (x *AutoscaleSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoscaleSpec.ProtoReflect.Descriptor instead.
 func (*AutoscaleSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AutoscaleSpec) GetMin() int32 {
@@ -610,7 +672,7 @@ type AlertSpec struct {
 
 func (x *AlertSpec) Reset() {
 	*x = AlertSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[4]
+	mi := &file_engine_api_spec_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +684,7 @@ func (x *AlertSpec) String() string {
 func (*AlertSpec) ProtoMessage() {}
 
 func (x *AlertSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[4]
+	mi := &file_engine_api_spec_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +697,7 @@ func (x *AlertSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertSpec.ProtoReflect.Descriptor instead.
 func (*AlertSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AlertSpec) GetName() string {
@@ -728,7 +790,7 @@ type RouteSpec struct {
 
 func (x *RouteSpec) Reset() {
 	*x = RouteSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[5]
+	mi := &file_engine_api_spec_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +802,7 @@ func (x *RouteSpec) String() string {
 func (*RouteSpec) ProtoMessage() {}
 
 func (x *RouteSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[5]
+	mi := &file_engine_api_spec_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +815,7 @@ func (x *RouteSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSpec.ProtoReflect.Descriptor instead.
 func (*RouteSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RouteSpec) GetHost() string {
@@ -993,7 +1055,7 @@ type CertificatePair struct {
 
 func (x *CertificatePair) Reset() {
 	*x = CertificatePair{}
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1067,7 @@ func (x *CertificatePair) String() string {
 func (*CertificatePair) ProtoMessage() {}
 
 func (x *CertificatePair) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[6]
+	mi := &file_engine_api_spec_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1080,7 @@ func (x *CertificatePair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificatePair.ProtoReflect.Descriptor instead.
 func (*CertificatePair) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CertificatePair) GetCertificate() string {
@@ -1111,7 +1173,7 @@ type TaskSpec struct {
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1185,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[7]
+	mi := &file_engine_api_spec_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1198,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TaskSpec) GetRuntime() string {
@@ -1480,7 +1542,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1554,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[8]
+	mi := &file_engine_api_spec_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1567,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Role) GetName() string {
@@ -1554,7 +1616,7 @@ type BuildSpec struct {
 
 func (x *BuildSpec) Reset() {
 	*x = BuildSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1628,7 @@ func (x *BuildSpec) String() string {
 func (*BuildSpec) ProtoMessage() {}
 
 func (x *BuildSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[9]
+	mi := &file_engine_api_spec_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1641,7 @@ func (x *BuildSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildSpec.ProtoReflect.Descriptor instead.
 func (*BuildSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BuildSpec) GetContext() string {
@@ -1685,7 +1747,7 @@ type BuildSecret struct {
 
 func (x *BuildSecret) Reset() {
 	*x = BuildSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1759,7 @@ func (x *BuildSecret) String() string {
 func (*BuildSecret) ProtoMessage() {}
 
 func (x *BuildSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[10]
+	mi := &file_engine_api_spec_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1772,7 @@ func (x *BuildSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildSecret.ProtoReflect.Descriptor instead.
 func (*BuildSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BuildSecret) GetId() string {
@@ -1745,7 +1807,7 @@ type PlatformImage struct {
 
 func (x *PlatformImage) Reset() {
 	*x = PlatformImage{}
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1819,7 @@ func (x *PlatformImage) String() string {
 func (*PlatformImage) ProtoMessage() {}
 
 func (x *PlatformImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[11]
+	mi := &file_engine_api_spec_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1832,7 @@ func (x *PlatformImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlatformImage.ProtoReflect.Descriptor instead.
 func (*PlatformImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PlatformImage) GetPlatform() string {
@@ -1803,7 +1865,7 @@ type Sidecar struct {
 
 func (x *Sidecar) Reset() {
 	*x = Sidecar{}
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +1877,7 @@ func (x *Sidecar) String() string {
 func (*Sidecar) ProtoMessage() {}
 
 func (x *Sidecar) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[12]
+	mi := &file_engine_api_spec_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +1890,7 @@ func (x *Sidecar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sidecar.ProtoReflect.Descriptor instead.
 func (*Sidecar) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Sidecar) GetName() string {
@@ -1879,7 +1941,7 @@ type HostPort struct {
 
 func (x *HostPort) Reset() {
 	*x = HostPort{}
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +1953,7 @@ func (x *HostPort) String() string {
 func (*HostPort) ProtoMessage() {}
 
 func (x *HostPort) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[13]
+	mi := &file_engine_api_spec_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +1966,7 @@ func (x *HostPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostPort.ProtoReflect.Descriptor instead.
 func (*HostPort) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HostPort) GetPort() uint32 {
@@ -1955,7 +2017,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1967,7 +2029,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[14]
+	mi := &file_engine_api_spec_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1980,7 +2042,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PortSpec) GetTarget() uint32 {
@@ -2080,7 +2142,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2154,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[15]
+	mi := &file_engine_api_spec_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2167,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Mount) GetType() string {
@@ -2247,7 +2309,7 @@ type FileRef struct {
 
 func (x *FileRef) Reset() {
 	*x = FileRef{}
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2321,7 @@ func (x *FileRef) String() string {
 func (*FileRef) ProtoMessage() {}
 
 func (x *FileRef) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[16]
+	mi := &file_engine_api_spec_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2334,7 @@ func (x *FileRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRef.ProtoReflect.Descriptor instead.
 func (*FileRef) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FileRef) GetName() string {
@@ -2390,7 +2452,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2464,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[17]
+	mi := &file_engine_api_spec_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2477,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HealthCheck) GetType() string {
@@ -2523,7 +2585,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2597,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[18]
+	mi := &file_engine_api_spec_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2610,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Resources) GetCpusMilli() int64 {
@@ -2607,7 +2669,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2681,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[19]
+	mi := &file_engine_api_spec_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2694,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -2677,7 +2739,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2751,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[20]
+	mi := &file_engine_api_spec_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2764,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Dependency) GetService() string {
@@ -2767,7 +2829,7 @@ type RolloutPolicy struct {
 
 func (x *RolloutPolicy) Reset() {
 	*x = RolloutPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2779,7 +2841,7 @@ func (x *RolloutPolicy) String() string {
 func (*RolloutPolicy) ProtoMessage() {}
 
 func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[21]
+	mi := &file_engine_api_spec_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2792,7 +2854,7 @@ func (x *RolloutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPolicy.ProtoReflect.Descriptor instead.
 func (*RolloutPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RolloutPolicy) GetParallelism() string {
@@ -2928,7 +2990,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2940,7 +3002,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[22]
+	mi := &file_engine_api_spec_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2953,7 +3015,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RestartPolicy) GetCondition() string {
@@ -3021,7 +3083,7 @@ type JobPolicy struct {
 
 func (x *JobPolicy) Reset() {
 	*x = JobPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3095,7 @@ func (x *JobPolicy) String() string {
 func (*JobPolicy) ProtoMessage() {}
 
 func (x *JobPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[23]
+	mi := &file_engine_api_spec_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3108,7 @@ func (x *JobPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicy.ProtoReflect.Descriptor instead.
 func (*JobPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JobPolicy) GetSchedule() string {
@@ -3158,7 +3220,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3232,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[24]
+	mi := &file_engine_api_spec_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3245,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Probe) GetType() string {
@@ -3295,7 +3357,7 @@ type LogPolicy struct {
 
 func (x *LogPolicy) Reset() {
 	*x = LogPolicy{}
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3307,7 +3369,7 @@ func (x *LogPolicy) String() string {
 func (*LogPolicy) ProtoMessage() {}
 
 func (x *LogPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[25]
+	mi := &file_engine_api_spec_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3320,7 +3382,7 @@ func (x *LogPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPolicy.ProtoReflect.Descriptor instead.
 func (*LogPolicy) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LogPolicy) GetDriver() string {
@@ -3365,7 +3427,7 @@ type NetworkSpec struct {
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3439,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[26]
+	mi := &file_engine_api_spec_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3452,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -3488,7 +3550,7 @@ type VolumeSpec struct {
 
 func (x *VolumeSpec) Reset() {
 	*x = VolumeSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3562,7 @@ func (x *VolumeSpec) String() string {
 func (*VolumeSpec) ProtoMessage() {}
 
 func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3575,7 @@ func (x *VolumeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSpec.ProtoReflect.Descriptor instead.
 func (*VolumeSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VolumeSpec) GetName() string {
@@ -3658,7 +3720,7 @@ type HistorySpec struct {
 
 func (x *HistorySpec) Reset() {
 	*x = HistorySpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3732,7 @@ func (x *HistorySpec) String() string {
 func (*HistorySpec) ProtoMessage() {}
 
 func (x *HistorySpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3745,7 @@ func (x *HistorySpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistorySpec.ProtoReflect.Descriptor instead.
 func (*HistorySpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HistorySpec) GetOf() string {
@@ -3731,7 +3793,7 @@ type BackupSpec struct {
 
 func (x *BackupSpec) Reset() {
 	*x = BackupSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3805,7 @@ func (x *BackupSpec) String() string {
 func (*BackupSpec) ProtoMessage() {}
 
 func (x *BackupSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3818,7 @@ func (x *BackupSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSpec.ProtoReflect.Descriptor instead.
 func (*BackupSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BackupSpec) GetTarget() string {
@@ -3871,7 +3933,7 @@ type BackupKeep struct {
 
 func (x *BackupKeep) Reset() {
 	*x = BackupKeep{}
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +3945,7 @@ func (x *BackupKeep) String() string {
 func (*BackupKeep) ProtoMessage() {}
 
 func (x *BackupKeep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +3958,7 @@ func (x *BackupKeep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
 func (*BackupKeep) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BackupKeep) GetHourly() uint32 {
@@ -3951,7 +4013,7 @@ type SecretSpec struct {
 
 func (x *SecretSpec) Reset() {
 	*x = SecretSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3963,7 +4025,7 @@ func (x *SecretSpec) String() string {
 func (*SecretSpec) ProtoMessage() {}
 
 func (x *SecretSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3976,7 +4038,7 @@ func (x *SecretSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSpec.ProtoReflect.Descriptor instead.
 func (*SecretSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SecretSpec) GetName() string {
@@ -4055,7 +4117,7 @@ type SecretSource struct {
 
 func (x *SecretSource) Reset() {
 	*x = SecretSource{}
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4067,7 +4129,7 @@ func (x *SecretSource) String() string {
 func (*SecretSource) ProtoMessage() {}
 
 func (x *SecretSource) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4080,7 +4142,7 @@ func (x *SecretSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSource.ProtoReflect.Descriptor instead.
 func (*SecretSource) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SecretSource) GetEnv() string {
@@ -4123,7 +4185,7 @@ type EncryptedFile struct {
 
 func (x *EncryptedFile) Reset() {
 	*x = EncryptedFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4135,7 +4197,7 @@ func (x *EncryptedFile) String() string {
 func (*EncryptedFile) ProtoMessage() {}
 
 func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4148,7 +4210,7 @@ func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptedFile.ProtoReflect.Descriptor instead.
 func (*EncryptedFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *EncryptedFile) GetPath() string {
@@ -4183,7 +4245,7 @@ type GivenSecret struct {
 
 func (x *GivenSecret) Reset() {
 	*x = GivenSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4257,7 @@ func (x *GivenSecret) String() string {
 func (*GivenSecret) ProtoMessage() {}
 
 func (x *GivenSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4270,7 @@ func (x *GivenSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenSecret.ProtoReflect.Descriptor instead.
 func (*GivenSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GivenSecret) GetName() string {
@@ -4241,7 +4303,7 @@ type ConfigSpec struct {
 
 func (x *ConfigSpec) Reset() {
 	*x = ConfigSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4315,7 @@ func (x *ConfigSpec) String() string {
 func (*ConfigSpec) ProtoMessage() {}
 
 func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4328,7 @@ func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigSpec.ProtoReflect.Descriptor instead.
 func (*ConfigSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ConfigSpec) GetName() string {
@@ -4323,7 +4385,7 @@ type Bundle struct {
 
 func (x *Bundle) Reset() {
 	*x = Bundle{}
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4397,7 @@ func (x *Bundle) String() string {
 func (*Bundle) ProtoMessage() {}
 
 func (x *Bundle) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4410,7 @@ func (x *Bundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bundle.ProtoReflect.Descriptor instead.
 func (*Bundle) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Bundle) GetRoot() string {
@@ -4382,7 +4444,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[37]
+	mi := &file_engine_api_spec_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4394,7 +4456,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[37]
+	mi := &file_engine_api_spec_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4407,7 +4469,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -4441,7 +4503,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_engine_api_spec_proto_msgTypes[38]
+	mi := &file_engine_api_spec_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +4515,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[38]
+	mi := &file_engine_api_spec_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +4528,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Change) GetAction() string {
@@ -4530,7 +4592,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_engine_api_spec_proto_msgTypes[39]
+	mi := &file_engine_api_spec_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4604,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[39]
+	mi := &file_engine_api_spec_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4617,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -4617,7 +4679,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x02on\x18\x03 \x03(\tR\x02on\x12\x16\n" +
 	"\x06format\x18\x04 \x01(\tR\x06format\x12\x1a\n" +
 	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xbd\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf9\n" +
 	"\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -4646,7 +4708,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\rnetwork_names\x18\x1a \x03(\v2&.orch.v1.ServiceSpec.NetworkNamesEntryB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fnetworkNames\x12-\n" +
 	"\rserve_unready\x18\x1b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x12)\n" +
 	"\vfixed_drain\x18# \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\n" +
-	"fixedDrain\x1a9\n" +
+	"fixedDrain\x12:\n" +
+	"\arefresh\x18$ \x01(\v2\x16.orch.v1.RefreshPolicyB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\arefresh\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
@@ -4655,7 +4718,10 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11NetworkNamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"m\n" +
+	"\rRefreshPolicy\x12\x1e\n" +
+	"\x05hours\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05hours\x12<\n" +
+	"\amin_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06minAge\"\xfc\x02\n" +
 	"\rAutoscaleSpec\x12\x16\n" +
 	"\x03min\x18\x01 \x01(\x05B\x04\x88\xb5\x18\vR\x03min\x12\x16\n" +
 	"\x03max\x18\x02 \x01(\x05B\x04\x88\xb5\x18\vR\x03max\x12\x1c\n" +
@@ -5146,179 +5212,182 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
 	(*ServiceSpec)(nil),         // 2: orch.v1.ServiceSpec
-	(*AutoscaleSpec)(nil),       // 3: orch.v1.AutoscaleSpec
-	(*AlertSpec)(nil),           // 4: orch.v1.AlertSpec
-	(*RouteSpec)(nil),           // 5: orch.v1.RouteSpec
-	(*CertificatePair)(nil),     // 6: orch.v1.CertificatePair
-	(*TaskSpec)(nil),            // 7: orch.v1.TaskSpec
-	(*Role)(nil),                // 8: orch.v1.Role
-	(*BuildSpec)(nil),           // 9: orch.v1.BuildSpec
-	(*BuildSecret)(nil),         // 10: orch.v1.BuildSecret
-	(*PlatformImage)(nil),       // 11: orch.v1.PlatformImage
-	(*Sidecar)(nil),             // 12: orch.v1.Sidecar
-	(*HostPort)(nil),            // 13: orch.v1.HostPort
-	(*PortSpec)(nil),            // 14: orch.v1.PortSpec
-	(*Mount)(nil),               // 15: orch.v1.Mount
-	(*FileRef)(nil),             // 16: orch.v1.FileRef
-	(*HealthCheck)(nil),         // 17: orch.v1.HealthCheck
-	(*Resources)(nil),           // 18: orch.v1.Resources
-	(*Placement)(nil),           // 19: orch.v1.Placement
-	(*Dependency)(nil),          // 20: orch.v1.Dependency
-	(*RolloutPolicy)(nil),       // 21: orch.v1.RolloutPolicy
-	(*RestartPolicy)(nil),       // 22: orch.v1.RestartPolicy
-	(*JobPolicy)(nil),           // 23: orch.v1.JobPolicy
-	(*Probe)(nil),               // 24: orch.v1.Probe
-	(*LogPolicy)(nil),           // 25: orch.v1.LogPolicy
-	(*NetworkSpec)(nil),         // 26: orch.v1.NetworkSpec
-	(*VolumeSpec)(nil),          // 27: orch.v1.VolumeSpec
-	(*HistorySpec)(nil),         // 28: orch.v1.HistorySpec
-	(*BackupSpec)(nil),          // 29: orch.v1.BackupSpec
-	(*BackupKeep)(nil),          // 30: orch.v1.BackupKeep
-	(*SecretSpec)(nil),          // 31: orch.v1.SecretSpec
-	(*SecretSource)(nil),        // 32: orch.v1.SecretSource
-	(*EncryptedFile)(nil),       // 33: orch.v1.EncryptedFile
-	(*GivenSecret)(nil),         // 34: orch.v1.GivenSecret
-	(*ConfigSpec)(nil),          // 35: orch.v1.ConfigSpec
-	(*Bundle)(nil),              // 36: orch.v1.Bundle
-	(*BundleFile)(nil),          // 37: orch.v1.BundleFile
-	(*Change)(nil),              // 38: orch.v1.Change
-	(*FieldChange)(nil),         // 39: orch.v1.FieldChange
-	nil,                         // 40: orch.v1.StackSpec.LabelsEntry
-	nil,                         // 41: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 42: orch.v1.ServiceSpec.FolderCopiesEntry
-	nil,                         // 43: orch.v1.ServiceSpec.NetworkNamesEntry
-	nil,                         // 44: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 45: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 46: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 47: orch.v1.RouteSpec.ErrorPagesEntry
-	nil,                         // 48: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 49: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 50: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 51: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 52: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 53: orch.v1.BuildSpec.ContextsEntry
-	nil,                         // 54: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 55: orch.v1.Probe.MarginsEntry
-	nil,                         // 56: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 57: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 58: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 59: google.protobuf.Duration
-	(*Compression)(nil),         // 60: orch.v1.Compression
-	(*Sticky)(nil),              // 61: orch.v1.Sticky
-	(*TaskTls)(nil),             // 62: orch.v1.TaskTls
-	(*Cors)(nil),                // 63: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 64: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 65: orch.v1.RateLimit
+	(*RefreshPolicy)(nil),       // 3: orch.v1.RefreshPolicy
+	(*AutoscaleSpec)(nil),       // 4: orch.v1.AutoscaleSpec
+	(*AlertSpec)(nil),           // 5: orch.v1.AlertSpec
+	(*RouteSpec)(nil),           // 6: orch.v1.RouteSpec
+	(*CertificatePair)(nil),     // 7: orch.v1.CertificatePair
+	(*TaskSpec)(nil),            // 8: orch.v1.TaskSpec
+	(*Role)(nil),                // 9: orch.v1.Role
+	(*BuildSpec)(nil),           // 10: orch.v1.BuildSpec
+	(*BuildSecret)(nil),         // 11: orch.v1.BuildSecret
+	(*PlatformImage)(nil),       // 12: orch.v1.PlatformImage
+	(*Sidecar)(nil),             // 13: orch.v1.Sidecar
+	(*HostPort)(nil),            // 14: orch.v1.HostPort
+	(*PortSpec)(nil),            // 15: orch.v1.PortSpec
+	(*Mount)(nil),               // 16: orch.v1.Mount
+	(*FileRef)(nil),             // 17: orch.v1.FileRef
+	(*HealthCheck)(nil),         // 18: orch.v1.HealthCheck
+	(*Resources)(nil),           // 19: orch.v1.Resources
+	(*Placement)(nil),           // 20: orch.v1.Placement
+	(*Dependency)(nil),          // 21: orch.v1.Dependency
+	(*RolloutPolicy)(nil),       // 22: orch.v1.RolloutPolicy
+	(*RestartPolicy)(nil),       // 23: orch.v1.RestartPolicy
+	(*JobPolicy)(nil),           // 24: orch.v1.JobPolicy
+	(*Probe)(nil),               // 25: orch.v1.Probe
+	(*LogPolicy)(nil),           // 26: orch.v1.LogPolicy
+	(*NetworkSpec)(nil),         // 27: orch.v1.NetworkSpec
+	(*VolumeSpec)(nil),          // 28: orch.v1.VolumeSpec
+	(*HistorySpec)(nil),         // 29: orch.v1.HistorySpec
+	(*BackupSpec)(nil),          // 30: orch.v1.BackupSpec
+	(*BackupKeep)(nil),          // 31: orch.v1.BackupKeep
+	(*SecretSpec)(nil),          // 32: orch.v1.SecretSpec
+	(*SecretSource)(nil),        // 33: orch.v1.SecretSource
+	(*EncryptedFile)(nil),       // 34: orch.v1.EncryptedFile
+	(*GivenSecret)(nil),         // 35: orch.v1.GivenSecret
+	(*ConfigSpec)(nil),          // 36: orch.v1.ConfigSpec
+	(*Bundle)(nil),              // 37: orch.v1.Bundle
+	(*BundleFile)(nil),          // 38: orch.v1.BundleFile
+	(*Change)(nil),              // 39: orch.v1.Change
+	(*FieldChange)(nil),         // 40: orch.v1.FieldChange
+	nil,                         // 41: orch.v1.StackSpec.LabelsEntry
+	nil,                         // 42: orch.v1.ServiceSpec.LabelsEntry
+	nil,                         // 43: orch.v1.ServiceSpec.FolderCopiesEntry
+	nil,                         // 44: orch.v1.ServiceSpec.NetworkNamesEntry
+	nil,                         // 45: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 46: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 47: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 48: orch.v1.RouteSpec.ErrorPagesEntry
+	nil,                         // 49: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 50: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 51: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 52: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 53: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 54: orch.v1.BuildSpec.ContextsEntry
+	nil,                         // 55: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 56: orch.v1.Probe.MarginsEntry
+	nil,                         // 57: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 58: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 59: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 60: google.protobuf.Duration
+	(*Compression)(nil),         // 61: orch.v1.Compression
+	(*Sticky)(nil),              // 62: orch.v1.Sticky
+	(*TaskTls)(nil),             // 63: orch.v1.TaskTls
+	(*Cors)(nil),                // 64: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 65: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 66: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
-	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
-	26, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
-	27, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
-	31, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
-	35, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
-	40, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
-	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	59, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
-	7,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
-	14, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
-	19, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
-	20, // 11: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
-	21, // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
-	21, // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
-	22, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
-	41, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
-	23, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	59, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
-	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
-	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
-	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
-	42, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
-	43, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
-	59, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	59, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	59, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
-	24, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	59, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	59, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	59, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	44, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	45, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	59, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	46, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	60, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	61, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
-	47, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	62, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	63, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	64, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	65, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
-	6,  // 41: orch.v1.RouteSpec.last_good_pair:type_name -> orch.v1.CertificatePair
-	48, // 42: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
-	15, // 43: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
-	16, // 44: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
-	16, // 45: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
-	17, // 46: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
-	17, // 47: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
-	18, // 48: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	59, // 49: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	59, // 50: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	49, // 51: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	50, // 52: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
-	25, // 53: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
-	13, // 54: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
-	12, // 55: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	51, // 56: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
-	9,  // 57: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
-	11, // 58: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
-	8,  // 59: orch.v1.TaskSpec.roles:type_name -> orch.v1.Role
-	17, // 60: orch.v1.Role.check:type_name -> orch.v1.HealthCheck
-	52, // 61: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
-	10, // 62: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	53, // 63: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
-	7,  // 64: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	59, // 65: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	59, // 66: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	59, // 67: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	59, // 68: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	54, // 69: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	59, // 70: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	59, // 71: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	59, // 72: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	59, // 73: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	59, // 74: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	59, // 75: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	59, // 76: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	59, // 77: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	59, // 78: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	59, // 79: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	59, // 80: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	55, // 81: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	56, // 82: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	57, // 83: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	58, // 84: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	29, // 85: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
-	16, // 86: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
-	16, // 87: orch.v1.VolumeSpec.file_versions:type_name -> orch.v1.FileRef
-	28, // 88: orch.v1.VolumeSpec.history:type_name -> orch.v1.HistorySpec
-	59, // 89: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	30, // 90: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	59, // 91: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	59, // 92: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	59, // 93: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	32, // 94: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	33, // 95: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	37, // 96: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	39, // 97: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	98, // [98:98] is the sub-list for method output_type
-	98, // [98:98] is the sub-list for method input_type
-	98, // [98:98] is the sub-list for extension type_name
-	98, // [98:98] is the sub-list for extension extendee
-	0,  // [0:98] is the sub-list for field type_name
+	2,   // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
+	27,  // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
+	28,  // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
+	32,  // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
+	36,  // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
+	41,  // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
+	1,   // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
+	60,  // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	8,   // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
+	15,  // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
+	20,  // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
+	21,  // 11: orch.v1.ServiceSpec.depends_on:type_name -> orch.v1.Dependency
+	22,  // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
+	22,  // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
+	23,  // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
+	42,  // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
+	24,  // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
+	60,  // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	6,   // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
+	5,   // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
+	4,   // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
+	43,  // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
+	44,  // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
+	3,   // 23: orch.v1.ServiceSpec.refresh:type_name -> orch.v1.RefreshPolicy
+	60,  // 24: orch.v1.RefreshPolicy.min_age:type_name -> google.protobuf.Duration
+	60,  // 25: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	60,  // 26: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	60,  // 27: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	25,  // 28: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
+	60,  // 29: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	60,  // 30: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	60,  // 31: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	45,  // 32: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	46,  // 33: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	60,  // 34: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	47,  // 35: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	61,  // 36: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	62,  // 37: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	48,  // 38: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
+	63,  // 39: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	64,  // 40: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	65,  // 41: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	66,  // 42: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	7,   // 43: orch.v1.RouteSpec.last_good_pair:type_name -> orch.v1.CertificatePair
+	49,  // 44: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	16,  // 45: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
+	17,  // 46: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
+	17,  // 47: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
+	18,  // 48: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
+	18,  // 49: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
+	19,  // 50: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
+	60,  // 51: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	60,  // 52: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	50,  // 53: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	51,  // 54: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	26,  // 55: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
+	14,  // 56: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
+	13,  // 57: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
+	52,  // 58: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	10,  // 59: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
+	12,  // 60: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
+	9,   // 61: orch.v1.TaskSpec.roles:type_name -> orch.v1.Role
+	18,  // 62: orch.v1.Role.check:type_name -> orch.v1.HealthCheck
+	53,  // 63: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	11,  // 64: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
+	54,  // 65: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
+	8,   // 66: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
+	60,  // 67: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	60,  // 68: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	60,  // 69: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	60,  // 70: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	55,  // 71: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	60,  // 72: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	60,  // 73: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	60,  // 74: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	60,  // 75: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	60,  // 76: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	60,  // 77: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	60,  // 78: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	60,  // 79: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	60,  // 80: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	60,  // 81: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	60,  // 82: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	56,  // 83: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	57,  // 84: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	58,  // 85: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	59,  // 86: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	30,  // 87: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	17,  // 88: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
+	17,  // 89: orch.v1.VolumeSpec.file_versions:type_name -> orch.v1.FileRef
+	29,  // 90: orch.v1.VolumeSpec.history:type_name -> orch.v1.HistorySpec
+	60,  // 91: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	31,  // 92: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	60,  // 93: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	60,  // 94: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	60,  // 95: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	33,  // 96: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	34,  // 97: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	38,  // 98: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	40,  // 99: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	100, // [100:100] is the sub-list for method output_type
+	100, // [100:100] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -5328,16 +5397,16 @@ func file_engine_api_spec_proto_init() {
 	}
 	file_engine_api_route_proto_init()
 	file_engine_api_since_proto_init()
-	file_engine_api_spec_proto_msgTypes[16].OneofWrappers = []any{}
-	file_engine_api_spec_proto_msgTypes[24].OneofWrappers = []any{}
-	file_engine_api_spec_proto_msgTypes[35].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[17].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[25].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -224,8 +224,10 @@ type Cluster struct {
 	// How many bytes the logs of ended tasks may take on each node; unset: DefaultLogArchiveSize.
 	LogArchiveSize     *uint64 `protobuf:"varint,13,opt,name=log_archive_size,json=logArchiveSize,proto3,oneof" json:"log_archive_size,omitempty"`
 	RegistriesRecorded bool    `protobuf:"varint,14,opt,name=registries_recorded,json=registriesRecorded,proto3" json:"registries_recorded,omitempty"` // the registries that confined stacks used have become grants
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// How often the leader checks whether tags have moved; 0: never; unset: DefaultTagCheckInterval.
+	TagCheckInterval *durationpb.Duration `protobuf:"bytes,15,opt,name=tag_check_interval,json=tagCheckInterval,proto3" json:"tag_check_interval,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -354,6 +356,13 @@ func (x *Cluster) GetRegistriesRecorded() bool {
 		return x.RegistriesRecorded
 	}
 	return false
+}
+
+func (x *Cluster) GetTagCheckInterval() *durationpb.Duration {
+	if x != nil {
+		return x.TagCheckInterval
+	}
+	return nil
 }
 
 // Lineage tells apart the clusters that were restored from backups of one cluster, which all have its id and its CA.
@@ -2058,9 +2067,11 @@ type Stack struct {
 	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	StableRelease uint64                 `protobuf:"varint,6,opt,name=stable_release,json=stableRelease,proto3" json:"stable_release,omitempty"` // the newest that succeeded; 0: none yet
 	// The routes that it has taken over, by "STACK HOST/PATH", each with the index of the log entry that did so.
-	TakenOver     map[string]uint64      `protobuf:"bytes,7,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // when it is removed, unless a release comes first
-	Expired       bool                   `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`                     // it is being removed because that time has come
+	TakenOver map[string]uint64      `protobuf:"bytes,7,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // when it is removed, unless a release comes first
+	Expired   bool                   `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`                     // it is being removed because that time has come
+	// The newest images, with their digests, of the releases that are no longer kept. A refresh must not repeat them.
+	PastImages    []string `protobuf:"bytes,10,rep,name=past_images,json=pastImages,proto3" json:"past_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2158,6 +2169,13 @@ func (x *Stack) GetExpired() bool {
 	return false
 }
 
+func (x *Stack) GetPastImages() []string {
+	if x != nil {
+		return x.PastImages
+	}
+	return nil
+}
+
 // Release is one numbered, immutable evaluation of a stack.
 type Release struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -2187,6 +2205,7 @@ type Release struct {
 	Pace          string        `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
 	Regressions   []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"` // at most one for each service; they never change
 	Checkout      *Checkout     `protobuf:"bytes,22,opt,name=checkout,proto3" json:"checkout,omitempty"`       // unset: unknown
+	Refresh       *Refresh      `protobuf:"bytes,23,opt,name=refresh,proto3" json:"refresh,omitempty"`         // set if it only installs newer images
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2371,6 +2390,13 @@ func (x *Release) GetRegressions() []*Regression {
 func (x *Release) GetCheckout() *Checkout {
 	if x != nil {
 		return x.Checkout
+	}
+	return nil
+}
+
+func (x *Release) GetRefresh() *Refresh {
+	if x != nil {
+		return x.Refresh
 	}
 	return nil
 }
@@ -7080,7 +7106,7 @@ var File_engine_api_state_proto protoreflect.FileDescriptor
 
 const file_engine_api_state_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xe2\x04\n" +
+	"\x16engine/api/state.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18engine/api/ingress.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x15engine/api/spec.proto\x1a\x15engine/api/team.proto\"\xb1\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -7100,7 +7126,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x0fgrants_recorded\x18\v \x01(\bB\x04\x88\xb5\x18\vR\x0egrantsRecorded\x120\n" +
 	"\alineage\x18\f \x01(\v2\x10.orch.v1.LineageB\x04\x88\xb5\x18\fR\alineage\x123\n" +
 	"\x10log_archive_size\x18\r \x01(\x04B\x04\x88\xb5\x18\fH\x00R\x0elogArchiveSize\x88\x01\x01\x125\n" +
-	"\x13registries_recorded\x18\x0e \x01(\bB\x04\x88\xb5\x18\fR\x12registriesRecordedB\x13\n" +
+	"\x13registries_recorded\x18\x0e \x01(\bB\x04\x88\xb5\x18\fR\x12registriesRecorded\x12M\n" +
+	"\x12tag_check_interval\x18\x0f \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\x0eR\x10tagCheckIntervalB\x13\n" +
 	"\x11_log_archive_size\"\x87\x02\n" +
 	"\aLineage\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x02id\x12?\n" +
@@ -7289,7 +7316,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +
-	"\x0edocker_network\x18\x03 \x01(\tR\rdockerNetwork\"\xae\x03\n" +
+	"\x0edocker_network\x18\x03 \x01(\tR\rdockerNetwork\"\xd5\x03\n" +
 	"\x05Stack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -7302,10 +7329,13 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"taken_over\x18\a \x03(\v2\x1d.orch.v1.Stack.TakenOverEntryB\x04\x88\xb5\x18\vR\ttakenOver\x12?\n" +
 	"\n" +
 	"expires_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\texpiresAt\x12\x1e\n" +
-	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x1a<\n" +
+	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x12%\n" +
+	"\vpast_images\x18\n" +
+	" \x03(\tB\x04\x88\xb5\x18\x0eR\n" +
+	"pastImages\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xac\a\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xde\a\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -7333,7 +7363,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06source\x18\x13 \x01(\v2\x0f.orch.v1.SourceB\x04\x88\xb5\x18\fR\x06source\x12\x18\n" +
 	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x12;\n" +
 	"\vregressions\x18\x15 \x03(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\vregressions\x123\n" +
-	"\bcheckout\x18\x16 \x01(\v2\x11.orch.v1.CheckoutB\x04\x88\xb5\x18\x0eR\bcheckout\x1a:\n" +
+	"\bcheckout\x18\x16 \x01(\v2\x11.orch.v1.CheckoutB\x04\x88\xb5\x18\x0eR\bcheckout\x120\n" +
+	"\arefresh\x18\x17 \x01(\v2\x10.orch.v1.RefreshB\x04\x88\xb5\x18\x0eR\arefresh\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb6\x01\n" +
@@ -8017,15 +8048,16 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Symptom)(nil),               // 79: orch.v1.Symptom
 	(*NetworkSpec)(nil),           // 80: orch.v1.NetworkSpec
 	(*StackSpec)(nil),             // 81: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 82: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 83: orch.v1.Load
-	(*TaskSpec)(nil),              // 84: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 85: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 86: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 87: orch.v1.Probe
-	(*Change)(nil),                // 88: orch.v1.Change
-	(*Tracing)(nil),               // 89: orch.v1.Tracing
-	(*Maintenance)(nil),           // 90: orch.v1.Maintenance
+	(*Refresh)(nil),               // 82: orch.v1.Refresh
+	(*ServiceSpec)(nil),           // 83: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 84: orch.v1.Load
+	(*TaskSpec)(nil),              // 85: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 86: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 87: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 88: orch.v1.Probe
+	(*Change)(nil),                // 89: orch.v1.Change
+	(*Tracing)(nil),               // 90: orch.v1.Tracing
+	(*Maintenance)(nil),           // 91: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
 	76,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
@@ -8033,182 +8065,184 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	9,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	5,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	4,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	76,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	62,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
-	6,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	77,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
-	8,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
-	8,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
-	8,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	76,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	76,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	76,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	76,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	78,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	76,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	63,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
-	15,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	76,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	38,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	76,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
-	14,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
-	13,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
-	13,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
-	76,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
-	19,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	76,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
-	16,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	79,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
-	17,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	80,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	76,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	20,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	76,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	76,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	81,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	76,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	26,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	65,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	38,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	38,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	25,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
-	24,  // 50: orch.v1.Release.regressions:type_name -> orch.v1.Regression
-	23,  // 51: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
-	76,  // 52: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
-	66,  // 53: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	38,  // 54: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	82,  // 55: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	82,  // 56: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	76,  // 57: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 58: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	32,  // 59: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	67,  // 60: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	32,  // 61: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	32,  // 62: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	31,  // 63: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	76,  // 64: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	29,  // 65: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	68,  // 66: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	28,  // 67: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	24,  // 68: orch.v1.Service.failing:type_name -> orch.v1.Regression
-	69,  // 69: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	30,  // 70: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	76,  // 71: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	38,  // 72: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	83,  // 73: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	76,  // 74: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	76,  // 75: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	76,  // 76: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 77: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	76,  // 78: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	38,  // 79: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	84,  // 80: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 81: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	39,  // 82: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	40,  // 83: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	76,  // 84: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 85: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	76,  // 86: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	70,  // 87: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	76,  // 88: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	37,  // 89: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	38,  // 90: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	38,  // 91: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	38,  // 92: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	38,  // 93: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	71,  // 94: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	76,  // 95: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	36,  // 96: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	72,  // 97: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	73,  // 98: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	76,  // 99: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	38,  // 100: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	76,  // 101: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	76,  // 102: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	38,  // 103: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 104: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	76,  // 105: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	76,  // 106: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	76,  // 107: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	76,  // 108: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	76,  // 109: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	42,  // 110: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	85,  // 111: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	76,  // 112: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	38,  // 113: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	76,  // 114: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	41,  // 115: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	76,  // 116: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
-	76,  // 117: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
-	2,   // 118: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 119: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	76,  // 120: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	40,  // 121: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	86,  // 122: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	76,  // 123: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 124: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	45,  // 125: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	76,  // 126: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	82,  // 127: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	82,  // 128: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	38,  // 129: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 130: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	76,  // 131: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	76,  // 132: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 133: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	77,  // 134: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	87,  // 135: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	77,  // 136: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	46,  // 137: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 138: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	74,  // 139: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	38,  // 140: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	47,  // 141: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
-	76,  // 142: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
-	76,  // 143: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	76,  // 144: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
-	76,  // 145: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
-	76,  // 146: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
-	75,  // 147: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	76,  // 148: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 149: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	76,  // 150: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 151: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	88,  // 152: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	76,  // 153: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	78,  // 154: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	76,  // 155: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	56,  // 156: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	54,  // 157: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	89,  // 158: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	90,  // 159: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	61,  // 160: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	61,  // 161: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	76,  // 162: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 163: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	60,  // 164: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	61,  // 165: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	76,  // 166: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	55,  // 167: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	76,  // 168: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	76,  // 169: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 170: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	76,  // 171: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	76,  // 172: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	76,  // 173: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	25,  // 174: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	76,  // 175: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	176, // [176:176] is the sub-list for method output_type
-	176, // [176:176] is the sub-list for method input_type
-	176, // [176:176] is the sub-list for extension type_name
-	176, // [176:176] is the sub-list for extension extendee
-	0,   // [0:176] is the sub-list for field type_name
+	77,  // 5: orch.v1.Cluster.tag_check_interval:type_name -> google.protobuf.Duration
+	76,  // 6: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	62,  // 7: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	6,   // 8: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
+	77,  // 9: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	8,   // 10: orch.v1.Trust.current:type_name -> orch.v1.Root
+	8,   // 11: orch.v1.Trust.next:type_name -> orch.v1.Root
+	8,   // 12: orch.v1.Trust.previous:type_name -> orch.v1.Root
+	76,  // 13: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	76,  // 14: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	76,  // 15: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	76,  // 16: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 17: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 18: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	78,  // 19: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	76,  // 20: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 21: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	63,  // 22: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	15,  // 23: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
+	76,  // 24: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 25: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	38,  // 26: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	76,  // 27: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	14,  // 28: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
+	13,  // 29: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
+	13,  // 30: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
+	76,  // 31: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
+	19,  // 32: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
+	76,  // 33: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	16,  // 34: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
+	79,  // 35: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	17,  // 36: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	80,  // 37: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	76,  // 38: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	20,  // 39: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	76,  // 40: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 41: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	76,  // 42: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	81,  // 43: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	76,  // 44: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 45: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	26,  // 46: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	65,  // 47: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	38,  // 48: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	38,  // 49: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	25,  // 50: orch.v1.Release.source:type_name -> orch.v1.Source
+	24,  // 51: orch.v1.Release.regressions:type_name -> orch.v1.Regression
+	23,  // 52: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
+	82,  // 53: orch.v1.Release.refresh:type_name -> orch.v1.Refresh
+	76,  // 54: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
+	66,  // 55: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	38,  // 56: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	83,  // 57: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	83,  // 58: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	76,  // 59: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 60: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	32,  // 61: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	67,  // 62: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	32,  // 63: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	32,  // 64: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	31,  // 65: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	76,  // 66: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	29,  // 67: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	68,  // 68: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	28,  // 69: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	24,  // 70: orch.v1.Service.failing:type_name -> orch.v1.Regression
+	69,  // 71: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	30,  // 72: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	76,  // 73: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	38,  // 74: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	84,  // 75: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	76,  // 76: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	76,  // 77: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 78: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 79: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	76,  // 80: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	38,  // 81: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	85,  // 82: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 83: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	39,  // 84: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	40,  // 85: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	76,  // 86: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 87: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	76,  // 88: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	70,  // 89: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	76,  // 90: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	37,  // 91: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	38,  // 92: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	38,  // 93: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	38,  // 94: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	38,  // 95: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	71,  // 96: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	76,  // 97: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	36,  // 98: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	72,  // 99: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	73,  // 100: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	76,  // 101: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	38,  // 102: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	76,  // 103: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	76,  // 104: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	38,  // 105: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 106: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	76,  // 107: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	76,  // 108: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	76,  // 109: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 110: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	76,  // 111: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	42,  // 112: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	86,  // 113: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	76,  // 114: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	38,  // 115: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	76,  // 116: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	41,  // 117: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	76,  // 118: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	76,  // 119: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
+	2,   // 120: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 121: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	76,  // 122: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	40,  // 123: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	87,  // 124: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	76,  // 125: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 126: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	45,  // 127: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	76,  // 128: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	83,  // 129: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	83,  // 130: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	38,  // 131: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	77,  // 132: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	76,  // 133: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	76,  // 134: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 135: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	77,  // 136: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	88,  // 137: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	77,  // 138: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	46,  // 139: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 140: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	74,  // 141: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	38,  // 142: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	47,  // 143: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	76,  // 144: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
+	76,  // 145: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	76,  // 146: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	76,  // 147: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	76,  // 148: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	75,  // 149: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	76,  // 150: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 151: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	76,  // 152: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	50,  // 153: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	89,  // 154: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	76,  // 155: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	78,  // 156: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	76,  // 157: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	56,  // 158: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	54,  // 159: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	90,  // 160: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	91,  // 161: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	61,  // 162: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 163: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	76,  // 164: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 165: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	60,  // 166: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	61,  // 167: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	76,  // 168: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	55,  // 169: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	76,  // 170: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	76,  // 171: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 172: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	76,  // 173: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	76,  // 174: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	76,  // 175: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	25,  // 176: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	76,  // 177: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	178, // [178:178] is the sub-list for method output_type
+	178, // [178:178] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	178, // [178:178] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -8221,6 +8255,7 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_route_proto_init()
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_tag_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}

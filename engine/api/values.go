@@ -679,3 +679,19 @@ const (
 
 // ReleaseRegressed is the type of the event which reports that a release's new version fails requests.
 const ReleaseRegressed = "release.regressed"
+
+// Kinds of a TagQuery.
+const (
+	TagHead      = "head"
+	TagPlatforms = "platforms"
+	TagCreated   = "created"
+)
+
+// States of an ImageStanding.
+const (
+	ImageCurrent   = "current"
+	ImageOutdated  = "outdated"
+	ImageUnchecked = "unchecked"
+	ImagePinned    = "pinned"
+	ImageBuilt     = "built"
+)

@@ -17,9 +17,11 @@ func HasDigest(image string) bool { return strings.Contains(image, "@") }
 
 // HasMutableTag reports whether a task's image comes from a registry and is named by a tag alone, which may
 // refer to another image tomorrow.
-func HasMutableTag(t *api.TaskSpec) bool {
-	isFromRegistry := t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever
-	return isFromRegistry && !HasDigest(t.Image)
+func HasMutableTag(t *api.TaskSpec) bool { return IsFromRegistry(t) && !HasDigest(t.Image) }
+
+// IsFromRegistry reports whether nodes may pull a task's image from a registry.
+func IsFromRegistry(t *api.TaskSpec) bool {
+	return t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever
 }
 
 // KeptImage returns the image that a service keeps from the stack's previous release, so that a moved

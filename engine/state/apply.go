@@ -137,6 +137,8 @@ func (w *writer) applyCommand(c *api.Command) error {
 		return w.setAlert(k.SetAlert)
 	case *api.Command_ChangeProblems:
 		return w.changeProblems(k.ChangeProblems)
+	case *api.Command_ChangeTags:
+		return w.changeTags(k.ChangeTags)
 	case *api.Command_ChangeAcknowledgements:
 		return w.changeAcknowledgements(k.ChangeAcknowledgements)
 	case *api.Command_SetScale:

@@ -46,6 +46,7 @@ var (
 	registryLoginTable  = table(func(l *api.RegistryLogin) string { return registryLoginID(l.Host, l.Stacks) })
 
 	acknowledgementTable = table((*api.Acknowledgement).GetId)
+	tagTable             = table((*api.Tag).GetId)
 )
 
 // The indexes. What belongs to a stack or a service needs none, as its id starts with theirs.

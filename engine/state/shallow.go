@@ -47,7 +47,7 @@ func shallowRelease(r *api.Release) *api.Release {
 		Cause: r.Cause, By: r.By, CreatedAt: r.CreatedAt, Phase: r.Phase, Outcome: r.Outcome, Reason: r.Reason,
 		EndedAt: r.EndedAt, Steps: slices.Clone(r.Steps), Repeats: r.Repeats, Origins: r.Origins,
 		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo,
-		Source: r.Source, Pace: r.Pace, Regressions: r.Regressions, Checkout: r.Checkout,
+		Source: r.Source, Pace: r.Pace, Regressions: r.Regressions, Checkout: r.Checkout, Refresh: r.Refresh,
 	}
 }
 

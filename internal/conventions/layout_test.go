@@ -193,6 +193,7 @@ var may = map[string][]string{
 	"engine/image/keep":      {"engine/api", "engine/state", "engine/clusterapi/draft"},
 	"engine/image/layerfile": {"engine/api/layerchunk", "internal/imagearchive"},
 	"engine/image/prefetch":  {"engine/api", "engine/spec", "engine/state", "engine/control/loop"},
+	"engine/image/tags":      {"engine/api", "engine/spec", "engine/state", "engine/security/registry"},
 
 	"engine/backup/cluster": {
 		"engine/api", "engine/api/repository", "engine/backup/target", "engine/control/loop", "engine/image/layerfile",
@@ -502,6 +503,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/volume/operation":      nil,
 	"engine/backup":                nil,
 	"engine/image/keep":            nil,
+	"engine/image/tags":            nil,
 	"engine/certs":                 nil,
 	"engine/control/rotate":        {"context"}, // package draft takes one
 	"engine/control/console":       nil,

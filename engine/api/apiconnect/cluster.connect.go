@@ -55,6 +55,12 @@ const (
 	// ClusterServiceListImagesProcedure is the fully-qualified name of the ClusterService's ListImages
 	// RPC.
 	ClusterServiceListImagesProcedure = "/orch.v1.ClusterService/ListImages"
+	// ClusterServiceListImageStandingsProcedure is the fully-qualified name of the ClusterService's
+	// ListImageStandings RPC.
+	ClusterServiceListImageStandingsProcedure = "/orch.v1.ClusterService/ListImageStandings"
+	// ClusterServiceSetTagChecksProcedure is the fully-qualified name of the ClusterService's
+	// SetTagChecks RPC.
+	ClusterServiceSetTagChecksProcedure = "/orch.v1.ClusterService/SetTagChecks"
 	// ClusterServicePlanImagePruneProcedure is the fully-qualified name of the ClusterService's
 	// PlanImagePrune RPC.
 	ClusterServicePlanImagePruneProcedure = "/orch.v1.ClusterService/PlanImagePrune"
@@ -187,6 +193,9 @@ const (
 	// ClusterServiceRollbackStackProcedure is the fully-qualified name of the ClusterService's
 	// RollbackStack RPC.
 	ClusterServiceRollbackStackProcedure = "/orch.v1.ClusterService/RollbackStack"
+	// ClusterServiceRefreshStackProcedure is the fully-qualified name of the ClusterService's
+	// RefreshStack RPC.
+	ClusterServiceRefreshStackProcedure = "/orch.v1.ClusterService/RefreshStack"
 	// ClusterServiceScaleServiceProcedure is the fully-qualified name of the ClusterService's
 	// ScaleService RPC.
 	ClusterServiceScaleServiceProcedure = "/orch.v1.ClusterService/ScaleService"
@@ -385,6 +394,10 @@ type ClusterServiceClient interface {
 	CommitImage(context.Context, *connect.Request[api.CommitImageRequest]) (*connect.ServerStreamForClient[api.CommitImageResponse], error)
 	// ListImages asks engines and nodes which images they have.
 	ListImages(context.Context, *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error)
+	// ListImageStandings says which of the images that services run have newer versions. It asks no registry.
+	ListImageStandings(context.Context, *connect.Request[api.ListImageStandingsRequest]) (*connect.Response[api.ListImageStandingsResponse], error)
+	// SetTagChecks changes how often the leader checks whether tags have moved. Info returns the setting.
+	SetTagChecks(context.Context, *connect.Request[api.SetTagChecksRequest]) (*connect.Response[api.SetTagChecksResponse], error)
 	// PlanImagePrune returns the images that engines and nodes can do without.
 	PlanImagePrune(context.Context, *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error)
 	PruneImages(context.Context, *connect.Request[api.PruneImagesRequest]) (*connect.Response[api.PruneImagesResponse], error)
@@ -457,6 +470,8 @@ type ClusterServiceClient interface {
 	ListConfigs(context.Context, *connect.Request[api.ListConfigsRequest]) (*connect.Response[api.ListConfigsResponse], error)
 	SetStack(context.Context, *connect.Request[api.SetStackRequest]) (*connect.Response[api.SetStackResponse], error)
 	RollbackStack(context.Context, *connect.Request[api.RollbackStackRequest]) (*connect.Response[api.ApplyResponse], error)
+	// RefreshStack installs the images that the tags of a stack point to now, as a release.
+	RefreshStack(context.Context, *connect.Request[api.RefreshStackRequest]) (*connect.Response[api.ApplyResponse], error)
 	ScaleService(context.Context, *connect.Request[api.ScaleServiceRequest]) (*connect.Response[api.ApplyResponse], error)
 	// GetScaling returns how the count of a service with autoscale is decided, and its recent load.
 	GetScaling(context.Context, *connect.Request[api.GetScalingRequest]) (*connect.Response[api.GetScalingResponse], error)
@@ -625,6 +640,18 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceListImagesProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("ListImages")),
+			connect.WithClientOptions(opts...),
+		),
+		listImageStandings: connect.NewClient[api.ListImageStandingsRequest, api.ListImageStandingsResponse](
+			httpClient,
+			baseURL+ClusterServiceListImageStandingsProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ListImageStandings")),
+			connect.WithClientOptions(opts...),
+		),
+		setTagChecks: connect.NewClient[api.SetTagChecksRequest, api.SetTagChecksResponse](
+			httpClient,
+			baseURL+ClusterServiceSetTagChecksProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("SetTagChecks")),
 			connect.WithClientOptions(opts...),
 		),
 		planImagePrune: connect.NewClient[api.PlanImagePruneRequest, api.PlanImagePruneResponse](
@@ -895,6 +922,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceRollbackStackProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("RollbackStack")),
+			connect.WithClientOptions(opts...),
+		),
+		refreshStack: connect.NewClient[api.RefreshStackRequest, api.ApplyResponse](
+			httpClient,
+			baseURL+ClusterServiceRefreshStackProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("RefreshStack")),
 			connect.WithClientOptions(opts...),
 		),
 		scaleService: connect.NewClient[api.ScaleServiceRequest, api.ApplyResponse](
@@ -1294,6 +1327,8 @@ type clusterServiceClient struct {
 	pushLayer               *connect.Client[api.PushLayerRequest, api.PushLayerResponse]
 	commitImage             *connect.Client[api.CommitImageRequest, api.CommitImageResponse]
 	listImages              *connect.Client[api.ListImagesRequest, api.ListImagesResponse]
+	listImageStandings      *connect.Client[api.ListImageStandingsRequest, api.ListImageStandingsResponse]
+	setTagChecks            *connect.Client[api.SetTagChecksRequest, api.SetTagChecksResponse]
 	planImagePrune          *connect.Client[api.PlanImagePruneRequest, api.PlanImagePruneResponse]
 	pruneImages             *connect.Client[api.PruneImagesRequest, api.PruneImagesResponse]
 	putRegistryLogin        *connect.Client[api.PutRegistryLoginRequest, api.PutRegistryLoginResponse]
@@ -1339,6 +1374,7 @@ type clusterServiceClient struct {
 	listConfigs             *connect.Client[api.ListConfigsRequest, api.ListConfigsResponse]
 	setStack                *connect.Client[api.SetStackRequest, api.SetStackResponse]
 	rollbackStack           *connect.Client[api.RollbackStackRequest, api.ApplyResponse]
+	refreshStack            *connect.Client[api.RefreshStackRequest, api.ApplyResponse]
 	scaleService            *connect.Client[api.ScaleServiceRequest, api.ApplyResponse]
 	getScaling              *connect.Client[api.GetScalingRequest, api.GetScalingResponse]
 	updateService           *connect.Client[api.UpdateServiceRequest, api.ApplyResponse]
@@ -1443,6 +1479,16 @@ func (c *clusterServiceClient) CommitImage(ctx context.Context, req *connect.Req
 // ListImages calls orch.v1.ClusterService.ListImages.
 func (c *clusterServiceClient) ListImages(ctx context.Context, req *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error) {
 	return c.listImages.CallUnary(ctx, req)
+}
+
+// ListImageStandings calls orch.v1.ClusterService.ListImageStandings.
+func (c *clusterServiceClient) ListImageStandings(ctx context.Context, req *connect.Request[api.ListImageStandingsRequest]) (*connect.Response[api.ListImageStandingsResponse], error) {
+	return c.listImageStandings.CallUnary(ctx, req)
+}
+
+// SetTagChecks calls orch.v1.ClusterService.SetTagChecks.
+func (c *clusterServiceClient) SetTagChecks(ctx context.Context, req *connect.Request[api.SetTagChecksRequest]) (*connect.Response[api.SetTagChecksResponse], error) {
+	return c.setTagChecks.CallUnary(ctx, req)
 }
 
 // PlanImagePrune calls orch.v1.ClusterService.PlanImagePrune.
@@ -1668,6 +1714,11 @@ func (c *clusterServiceClient) SetStack(ctx context.Context, req *connect.Reques
 // RollbackStack calls orch.v1.ClusterService.RollbackStack.
 func (c *clusterServiceClient) RollbackStack(ctx context.Context, req *connect.Request[api.RollbackStackRequest]) (*connect.Response[api.ApplyResponse], error) {
 	return c.rollbackStack.CallUnary(ctx, req)
+}
+
+// RefreshStack calls orch.v1.ClusterService.RefreshStack.
+func (c *clusterServiceClient) RefreshStack(ctx context.Context, req *connect.Request[api.RefreshStackRequest]) (*connect.Response[api.ApplyResponse], error) {
+	return c.refreshStack.CallUnary(ctx, req)
 }
 
 // ScaleService calls orch.v1.ClusterService.ScaleService.
@@ -2007,6 +2058,10 @@ type ClusterServiceHandler interface {
 	CommitImage(context.Context, *connect.Request[api.CommitImageRequest], *connect.ServerStream[api.CommitImageResponse]) error
 	// ListImages asks engines and nodes which images they have.
 	ListImages(context.Context, *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error)
+	// ListImageStandings says which of the images that services run have newer versions. It asks no registry.
+	ListImageStandings(context.Context, *connect.Request[api.ListImageStandingsRequest]) (*connect.Response[api.ListImageStandingsResponse], error)
+	// SetTagChecks changes how often the leader checks whether tags have moved. Info returns the setting.
+	SetTagChecks(context.Context, *connect.Request[api.SetTagChecksRequest]) (*connect.Response[api.SetTagChecksResponse], error)
 	// PlanImagePrune returns the images that engines and nodes can do without.
 	PlanImagePrune(context.Context, *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error)
 	PruneImages(context.Context, *connect.Request[api.PruneImagesRequest]) (*connect.Response[api.PruneImagesResponse], error)
@@ -2079,6 +2134,8 @@ type ClusterServiceHandler interface {
 	ListConfigs(context.Context, *connect.Request[api.ListConfigsRequest]) (*connect.Response[api.ListConfigsResponse], error)
 	SetStack(context.Context, *connect.Request[api.SetStackRequest]) (*connect.Response[api.SetStackResponse], error)
 	RollbackStack(context.Context, *connect.Request[api.RollbackStackRequest]) (*connect.Response[api.ApplyResponse], error)
+	// RefreshStack installs the images that the tags of a stack point to now, as a release.
+	RefreshStack(context.Context, *connect.Request[api.RefreshStackRequest]) (*connect.Response[api.ApplyResponse], error)
 	ScaleService(context.Context, *connect.Request[api.ScaleServiceRequest]) (*connect.Response[api.ApplyResponse], error)
 	// GetScaling returns how the count of a service with autoscale is decided, and its recent load.
 	GetScaling(context.Context, *connect.Request[api.GetScalingRequest]) (*connect.Response[api.GetScalingResponse], error)
@@ -2243,6 +2300,18 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceListImagesProcedure,
 		svc.ListImages,
 		connect.WithSchema(clusterServiceMethods.ByName("ListImages")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceListImageStandingsHandler := connect.NewUnaryHandler(
+		ClusterServiceListImageStandingsProcedure,
+		svc.ListImageStandings,
+		connect.WithSchema(clusterServiceMethods.ByName("ListImageStandings")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceSetTagChecksHandler := connect.NewUnaryHandler(
+		ClusterServiceSetTagChecksProcedure,
+		svc.SetTagChecks,
+		connect.WithSchema(clusterServiceMethods.ByName("SetTagChecks")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServicePlanImagePruneHandler := connect.NewUnaryHandler(
@@ -2513,6 +2582,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceRollbackStackProcedure,
 		svc.RollbackStack,
 		connect.WithSchema(clusterServiceMethods.ByName("RollbackStack")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceRefreshStackHandler := connect.NewUnaryHandler(
+		ClusterServiceRefreshStackProcedure,
+		svc.RefreshStack,
+		connect.WithSchema(clusterServiceMethods.ByName("RefreshStack")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceScaleServiceHandler := connect.NewUnaryHandler(
@@ -2917,6 +2992,10 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCommitImageHandler.ServeHTTP(w, r)
 		case ClusterServiceListImagesProcedure:
 			clusterServiceListImagesHandler.ServeHTTP(w, r)
+		case ClusterServiceListImageStandingsProcedure:
+			clusterServiceListImageStandingsHandler.ServeHTTP(w, r)
+		case ClusterServiceSetTagChecksProcedure:
+			clusterServiceSetTagChecksHandler.ServeHTTP(w, r)
 		case ClusterServicePlanImagePruneProcedure:
 			clusterServicePlanImagePruneHandler.ServeHTTP(w, r)
 		case ClusterServicePruneImagesProcedure:
@@ -3007,6 +3086,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceSetStackHandler.ServeHTTP(w, r)
 		case ClusterServiceRollbackStackProcedure:
 			clusterServiceRollbackStackHandler.ServeHTTP(w, r)
+		case ClusterServiceRefreshStackProcedure:
+			clusterServiceRefreshStackHandler.ServeHTTP(w, r)
 		case ClusterServiceScaleServiceProcedure:
 			clusterServiceScaleServiceHandler.ServeHTTP(w, r)
 		case ClusterServiceGetScalingProcedure:
@@ -3174,6 +3255,14 @@ func (UnimplementedClusterServiceHandler) CommitImage(context.Context, *connect.
 
 func (UnimplementedClusterServiceHandler) ListImages(context.Context, *connect.Request[api.ListImagesRequest]) (*connect.Response[api.ListImagesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListImages is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ListImageStandings(context.Context, *connect.Request[api.ListImageStandingsRequest]) (*connect.Response[api.ListImageStandingsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListImageStandings is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) SetTagChecks(context.Context, *connect.Request[api.SetTagChecksRequest]) (*connect.Response[api.SetTagChecksResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.SetTagChecks is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) PlanImagePrune(context.Context, *connect.Request[api.PlanImagePruneRequest]) (*connect.Response[api.PlanImagePruneResponse], error) {
@@ -3354,6 +3443,10 @@ func (UnimplementedClusterServiceHandler) SetStack(context.Context, *connect.Req
 
 func (UnimplementedClusterServiceHandler) RollbackStack(context.Context, *connect.Request[api.RollbackStackRequest]) (*connect.Response[api.ApplyResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.RollbackStack is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) RefreshStack(context.Context, *connect.Request[api.RefreshStackRequest]) (*connect.Response[api.ApplyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.RefreshStack is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) ScaleService(context.Context, *connect.Request[api.ScaleServiceRequest]) (*connect.Response[api.ApplyResponse], error) {

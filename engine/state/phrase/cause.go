@@ -16,6 +16,7 @@ var (
 	Remove          = with1[string]("remove", "remove %s")
 	RenameVolume    = with2[string, string]("rename_volume", "rename volume %s to %s")
 	ReplaceVolume   = with2[string, string]("replace_volume", "rename volume %s to %s --replace")
+	Refresh         = with1[string]("refresh", "refresh %s")
 	RotateSecret    = with1[string]("rotate_secret", "rotate secret %s")
 )
 
