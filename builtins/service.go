@@ -147,6 +147,9 @@ var serviceFunc = &Func{
 		{Name: "rollback", Kind: kindOf("rollout"), Default: "None",
 			Doc: "How the service is rolled back, after a failed update or by orch rollback. None means with the " +
 				"order and parallelism of update, and without monitoring each batch."},
+		{Name: "refresh", Kind: kindOf("refresh"), Default: "None",
+			Doc: "When the cluster installs newer images of the same tag by itself: refresh(). None leaves that to " +
+				"`orch stack refresh`."},
 		{Name: "restart", Kind: kindOf("restart"), Default: "None",
 			Doc: "Restart policy for tasks that exit; None means restart()."},
 		{Name: "drain", Kind: durationKind, Default: `"10s"`,

@@ -37,6 +37,9 @@ func (c *call) service() *Service {
 	t.Sidecars = c.sidecars(t)
 	c.addValueSecrets(t)
 	c.dropUnusedPull(t)
+	if s.Mode != api.ModeJob {
+		c.setRefresh(s)
+	}
 	c.run.made = append(c.run.made, named{v, c.fn.Name, s.Name})
 	v.bad = c.bad
 	return v

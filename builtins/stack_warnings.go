@@ -26,6 +26,7 @@ func (b *stackBuilder) warnAboutLikelyMistakes() {
 		b.warnIfNeverGivesUp(s)
 		b.warnIfNoTraffic(s)
 		b.warnIfCannotGuard(s)
+		b.warnIfNeverRefreshed(s)
 		b.warnIfNeverSleeps(s, dependents[s.Name])
 	}
 	for _, n := range b.spec.Networks {

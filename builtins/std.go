@@ -99,7 +99,7 @@ var Funcs = slices.Concat(
 	taskAttributes,
 	[]*Func{resourcesFunc, restartFunc},
 	dependencyFuncs,
-	[]*Func{rolloutFunc, autoscaleFunc, alertFunc, notifyFunc},
+	[]*Func{rolloutFunc, refreshFunc, autoscaleFunc, alertFunc, notifyFunc},
 	probeFuncs,
 	rFuncs(),
 	sFuncs,

@@ -103,6 +103,7 @@ var constructors = map[string]string{
 	"network":    `network("NAME")`,
 	"port":       `port(80)`,
 	"probe":      `probe.http("http://HOST/PATH")`,
+	"refresh":    `refresh("Tue-Thu 03:00-05:00")`,
 	"resources":  `resources(memory = "256Mi")`,
 	"restart":    `restart("on-failure")`,
 	"role":       `role(health.http("/primary", port = 8008), single = True)`,

@@ -38,6 +38,7 @@ func (v *validator) checkService(s *api.ServiceSpec) {
 	v.checkTaskBuild(s.Origin, s.Name, t)
 	v.checkNear(s)
 	v.checkAutoscale(s)
+	v.checkRefresh(s)
 	v.checkSidecars(s)
 	v.checkRoles(s)
 	v.checkDependencies(s)

@@ -26,8 +26,9 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		examined:  "task ports depends_on labels routes alerts aliases network_names",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
 		harmless: "name placement restart reschedule_after at_most_one folder_copies compose_project serve_unready " +
-			"fixed_drain",
+			"fixed_drain refresh",
 	},
+	"RefreshPolicy": {harmless: "hours min_age"}, // a refresh stays within the grants of the stack's last release
 	"AutoscaleSpec": {
 		elsewhere: "max policy params_json", // CheckLimits; the probes of policies when they connect
 		harmless:  "min down_after sleep_after warm_up ignore",

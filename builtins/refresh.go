@@ -1,0 +1,120 @@
+package builtins
+
+import (
+	"slices"
+	"strings"
+
+	"go.starlark.net/starlark"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/spec/hours"
+)
+
+var refreshFunc = &Func{
+	Name: "refresh",
+	Doc: "Lets the cluster install the newer images of a service's tags by itself. Pass it to service() as refresh.\n" +
+		"All tags of a stack that are due become one release, in which each service rolls out as its update says. " +
+		"Jobs and sidecars with such a tag follow it. A service that writes to a volume gets a fresh backup first, " +
+		"or isn't updated. An image that was rolled back isn't tried again. `orch image outdated` shows what " +
+		"comes next, or why nothing does.",
+	Returns: "refresh",
+	Params: []Param{
+		{Name: "hours", Kind: textKind, Position: true,
+			Doc: `When a refresh may begin, such as "Tue-Thu 03:00-05:00 Europe/Berlin". Without days it means every ` +
+				"day, and without a time zone UTC. A rollout that has begun may continue after these hours."},
+		{Name: "min_age", Kind: durationKind, Default: `"3d"`,
+			Doc: "How long ago the cluster must have first seen an image under the tag, so that its publisher has " +
+				"had time to withdraw a bad one."},
+	},
+	Elsewhere: map[string]string{"window": "use hours", "schedule": "use hours", "after": "use min_age"},
+	Example:   `refresh = refresh("Tue-Thu 03:00-05:00 Europe/Berlin", min_age = "3d")`,
+	build:     func(c *call) (starlark.Value, error) { return c.refresh(), nil },
+}
+
+func (c *call) refresh() *Value {
+	policy := &api.RefreshPolicy{Hours: c.str("hours"), MinAge: c.duration("min_age")}
+	if _, err := hours.Parse(policy.Hours); err != nil && c.has("hours") {
+		c.errorf("hours", "hours: %v", err)
+	}
+	return c.newValue("refresh", policy.Hours, policy, nil)
+}
+
+// setRefresh gives a service its policy for refreshes. It needs the service's sidecars.
+func (c *call) setRefresh(s *api.ServiceSpec) {
+	given := get[*Value](c, "refresh")
+	if given == nil || s.Task.Runtime != api.RuntimeDocker { // a process ignores it, as it ignores its image
+		return
+	}
+	c.bad = c.bad || given.bad // so that the stack doesn't report its errors again
+	s.Refresh = given.spec.(*api.RefreshPolicy)
+	images := imagesWithTags(s)
+	if len(images) == 0 {
+		c.errorf("refresh", "refresh installs the newer images of a registry's tag, but %s: leave it out",
+			whyNoTag(s.Task))
+	}
+	for _, image := range images {
+		if spec.TagOf(image) == spec.LatestTag && spec.HasData(s.Task) {
+			c.errorf("refresh", "refresh would take %q to its next major version, which may not start on the "+
+				"service's data: give the image a tag with its major version", image)
+		}
+	}
+}
+
+// imagesWithTags returns the images of a service and its sidecars that follow a tag.
+func imagesWithTags(s *api.ServiceSpec) (images []string) {
+	for _, program := range spec.Programs(&api.StackSpec{Services: []*api.ServiceSpec{s}}).Services {
+		if spec.HasMutableTag(program.Task) {
+			images = append(images, program.Task.Image)
+		}
+	}
+	return images
+}
+
+func whyNoTag(t *api.TaskSpec) string {
+	switch {
+	case t.Build != nil:
+		return "the image is built, and only `orch deploy --refresh` builds it on a newer base"
+	case t.Pull == api.PullNever:
+		return "the image is never pulled"
+	default:
+		return "the image is pinned by its digest"
+	}
+}
+
+// warnIfNeverRefreshed warns about what keeps a service's policy for refreshes from taking effect, or makes it risky.
+func (b *stackBuilder) warnIfNeverRefreshed(s *api.ServiceSpec) {
+	if s.Refresh == nil {
+		return
+	}
+	for _, image := range imagesWithTags(s) {
+		b.warnIfTagIsHeldBack(s, image)
+		if spec.HasData(s.Task) && !strings.ContainsAny(spec.TagOf(image), "0123456789") {
+			b.warn(s.Origin, "service %q: the tag of %q names no version, so a refresh may bring a major version "+
+				"that doesn't start on its data", s.Name, image)
+		}
+	}
+	for _, m := range s.Task.Mounts {
+		switch {
+		case !spec.WritesData(m):
+			continue
+		case m.Type == api.MountBind:
+			b.warn(s.Origin, "service %q is never refreshed by itself, because orch can't back up its host folder %s "+
+				"first: mount that read-only, or keep the data in a volume with a backup", s.Name, spec.Shown(m.Source))
+		case spec.DeclaredVolume(b.spec, m.Source).GetBackup() == nil:
+			b.warn(s.Origin, "service %q is never refreshed by itself, because its volume %q has no backup: declare "+
+				"one, or mount the volume read-only", s.Name, spec.Shown(m.Source))
+		}
+	}
+}
+
+// warnIfTagIsHeldBack warns if a service without a policy has the same image as s.
+func (b *stackBuilder) warnIfTagIsHeldBack(s *api.ServiceSpec, image string) {
+	for _, other := range b.spec.Services {
+		if other.Mode != api.ModeJob && other.Refresh == nil && slices.Contains(imagesWithTags(other), image) {
+			b.warn(s.Origin, "service %q is never refreshed by itself, because %q runs %s too, and a tag moves for "+
+				"the whole stack: give both the same refresh", s.Name, other.Name, image)
+			return
+		}
+	}
+}
