@@ -28,7 +28,8 @@ def mariadb(
         networks = [],
         publish = None,
         password = None,
-        image = None):
+        image = None,
+        refresh = None):
     """Returns a MariaDB database on one server. Its data is in the volume NAME-data.
 
     The result has these attributes:
@@ -58,10 +59,13 @@ def mariadb(
       publish: a port on which every node forwards to the server.
       password: the user's password, as a secret(). None generates NAME-password.
       image: an image that is based on the official one. None means "mariadb:VERSION".
+      refresh: refresh(), with which the cluster installs the minor releases of the series by
+        itself. It needs backup.
     """
     database = user if database == None else database
     _check_arguments(name, version, backup, password, check_query)
     _check_names(user, database, databases)
+    _check_refresh(refresh, backup)
     main = _login(name, user, database, password or secret(name + "-password", generate = 32))
     others = {
         other: _login(name, other, other, secret("%s-%s-password" % (name, other.replace("_", "-")), generate = 32))
@@ -94,6 +98,7 @@ def mariadb(
         networks = networks,
         constraints = constraints,
         resources = resources,
+        refresh = refresh,
         at_most_one = True,
         drain = "0s",  # a pool never closes its connections, so waiting would only prolong the outage
         stop_grace = "1m",
@@ -142,6 +147,12 @@ def _check_arguments(name, version, backup, password, check_query):
         fail("mariadb: its backups are always dumps, so leave out consistency, max_pause and service")
     if password != None and type(password) != "secret":
         fail('mariadb: password must be a secret, such as secret("db-password", from_env = "DB_PASSWORD")')
+
+def _check_refresh(policy, backup):
+    if policy != None and type(policy) != "refresh":
+        fail('mariadb: refresh must be a value such as refresh("Sun 03:00-05:00"), not %r' % (policy,))
+    if policy and not backup:
+        fail('mariadb: a refresh takes a backup first, so it needs a place for that: add backup = backup("offsite")')
 
 def _check_names(user, database, databases):
     if type(databases) != "list":

@@ -23,6 +23,10 @@ def test_it_has_the_attributes_of_postgres(t):
     t.eq(db.url, "mysql://app:%s@db:3306/shop" % db.password.url_value)
     t.eq(db.databases["wiki"].url, "mysql://wiki:%s@db:3306/wiki" % db.databases["wiki"].password.url_value)
 
+def test_the_server_gets_the_policy_for_refreshes(t):
+    db = mariadb("db", "11.8", backup = backup("offsite"), refresh = refresh("03:00-04:00"))
+    t.eq(db.service.refresh.hours, "03:00-04:00")
+
 def test_mistakes_in_mariadb_name_the_way_out(t):
     for arguments, message in [
         ({"name": 1}, "name must be a string"),
@@ -31,6 +35,8 @@ def test_mistakes_in_mariadb_name_the_way_out(t):
         ({"version": "10.5"}, 'from "10.6" on'),
         ({"backup": "offsite"}, "backup must be a value such as"),
         ({"backup": backup("offsite", consistency = "live")}, "always dumps"),
+        ({"refresh": "03:00-04:00"}, "refresh must be a value such as"),
+        ({"refresh": refresh("03:00-04:00")}, "add backup"),
         ({"password": "hunter2"}, "password must be a secret"),
         ({"database": "a`b"}, "lowercase letters"),
         ({"user": "root"}, "reserved"),

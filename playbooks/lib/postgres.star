@@ -73,7 +73,8 @@ def postgres(
         databases = [],
         extensions = [],
         shm_size = None,
-        health = None):
+        health = None,
+        refresh = None):
     """Returns a PostgreSQL database: one server, or three with automatic failover.
 
     The result has these attributes:
@@ -119,10 +120,13 @@ def postgres(
         maintenance_work_mem to that, and at least 1Gi.
       health: the readiness check of a single server. None means pg_isready. Three instances
         only accept health.http("/ready", port = 8009, ...), to change its timing.
+      refresh: refresh(), with which the cluster installs the minor releases of the version by
+        itself. It needs backup, and doesn't work with 3 instances or extensions, whose image is built.
     """
     database = user if database == None else database
     _check_arguments(name, version, instances, backup, database, user, password, image)
     _check_health(health, instances)
+    _check_refresh(refresh, name, backup, is_built = instances == 3 or bool(extensions))
     settings = _settings(settings, instances)
     password = password or secret(name + "-password", generate = 32)
     image = image or "postgres:%d" % version
@@ -149,6 +153,7 @@ def postgres(
         image = image,
         user = "postgres",
         constraints = constraints,
+        refresh = refresh,
         # Tasks keep running when a newer library changes the scripts; see engine/clusterapi/draft/scripts.go.
         configs = [config(name + "-scripts", dir = "postgres/scripts", path = _SCRIPTS, on_change = "file")],
         stop_signal = "SIGINT",
@@ -299,6 +304,17 @@ def _check_health(check, instances):
     if instances == 3 and (getattr(check, "path", None), getattr(check, "port", None)) != ("/ready", _MEMBER_PORT):
         fail("postgres: updates of 3 instances rely on their check, so health can only change its timing: " +
              'write health.http("/ready", port = %d, ...)' % _MEMBER_PORT)
+
+def _check_refresh(policy, name, backup, is_built):
+    if policy == None:
+        return
+    if type(policy) != "refresh":
+        fail('postgres: refresh must be a value such as refresh("Sun 03:00-05:00"), not %r' % (policy,))
+    if is_built:
+        fail("postgres: with 3 instances or extensions, the image is built where you deploy, so the cluster can't " +
+             "refresh it: leave refresh out, and deploy with --refresh %s from time to time" % name)
+    if not backup:
+        fail('postgres: a refresh takes a backup first, so it needs a place for that: add backup = backup("offsite")')
 
 def _settings(given, instances):
     """Returns the settings as PostgreSQL reads them, sorted so that their order restarts nothing."""

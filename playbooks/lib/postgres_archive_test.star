@@ -48,3 +48,10 @@ def test_mistakes_with_the_archive_name_the_way_out(t):
     ]:
         usual = {"name": "db", "version": 17, "backup": backup("offsite"), "archive": True}
         t.fails(lambda: postgres(**(usual | arguments)), message)
+
+def test_the_archive_is_refreshed_with_its_database(t):
+    nightly = refresh("03:00-04:00")
+    db = postgres("db", 17, backup = backup("offsite"), archive = True, refresh = nightly)
+    t.eq([s.refresh.hours for s in db.services], ["03:00-04:00", "03:00-04:00"])
+    t.fails(lambda: postgres("db", 17, refresh = nightly), "add backup")
+    t.fails(lambda: postgres("db", 17, instances = 3, backup = backup("offsite"), refresh = nightly), "--refresh db")
