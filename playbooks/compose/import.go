@@ -183,6 +183,7 @@ func (im *importer) readModel(v any, path []string) any {
 		im.checkCopiesKey(path, v)
 		im.checkBackupKey(path, v)
 		im.checkPrivateKey(path, v)
+		im.checkRefreshKey(path, v)
 		out := make(map[string]any, len(v))
 		for _, k := range im.keysInOrder(path, v) {
 			if !isExtension(path, k) {

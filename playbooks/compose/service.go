@@ -30,7 +30,7 @@ type service struct {
 // argumentOrder is the order of the arguments of service(), job() and sidecar() in a playbook.
 var argumentOrder = strings.Fields(`image pull entrypoint command user workdir hostname mode replicas completions
 	parallelism retries ports routes aliases env networks mounts keep_image_volumes secrets configs health
-	depends_on restart resources constraints spread max_per_node update rollback sidecars
+	depends_on restart resources constraints spread max_per_node update rollback refresh sidecars
 	stop_signal stop_grace labels init stdin tty read_only privileged cap_add cap_drop devices
 	gpus sysctls ulimits security_opt shm_size log extra_hosts dns dns_search group_add pid ipc
 	serve_unready compose_project`)

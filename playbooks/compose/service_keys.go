@@ -64,6 +64,7 @@ func (im *importer) completeService(s *service) {
 		im.steps.setDefaultRestart(s)
 	}
 	im.steps.keepImageVolumes(s)
+	im.readRefresh(s)
 	if s.isJob && !s.isSidecar() && !im.project.Swarm {
 		im.note(s.path, "a one-off service only runs again when its image or settings change, or with "+
 			"`orch job run`, whereas Compose runs it at each `up`")
