@@ -35,6 +35,9 @@ type Cluster interface {
 	ListVolumes(context.Context, request[api.ListVolumesRequest]) (response[api.ListVolumesResponse], error)
 	ListImages(context.Context, request[api.ListImagesRequest]) (response[api.ListImagesResponse], error)
 	CheckNetworks(context.Context, request[api.CheckNetworksRequest]) (response[api.CheckNetworksResponse], error)
+	ListImageStandings(
+		context.Context, request[api.ListImageStandingsRequest],
+	) (response[api.ListImageStandingsResponse], error)
 	ListAcknowledgements(
 		context.Context, request[api.ListAcknowledgementsRequest],
 	) (response[api.ListAcknowledgementsResponse], error)
@@ -96,10 +99,15 @@ func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
 	if err := calls.Wait(); err != nil {
 		return ev, err
 	}
-	// Only a leader lists volumes, and that call's error would hide the finding that there is no leader.
+	// Only a leader answers the other calls, and their errors would hide the finding that there is no leader.
 	if !ev.IsLed() {
 		return ev, nil
 	}
+	standings, err := call(ctx, c.ListImageStandings, &api.ListImageStandingsRequest{})
+	if err != nil {
+		return ev, err
+	}
+	ev.Standings = standings.Images
 	return ev, gatherVolumes(ctx, c, ev)
 }
 

@@ -75,6 +75,11 @@ const (
 	CodeBackupUnhealthy   Code = "backup_unhealthy"
 	CodeImageMissing      Code = "image_missing"
 	CodeWebhookFailing    Code = "webhook_failing"
+
+	// These are about the patches that a stack's images may lack.
+	CodeImageOutdated  Code = "image_outdated"
+	CodeImageUnchecked Code = "image_unchecked"
+	CodeImageOld       Code = "image_old"
 )
 
 // Severity says how urgent a finding is. A higher value is more urgent.

@@ -27,6 +27,8 @@ type Evidence struct {
 	Volumes  []*api.VolumeStatus // with their rows
 	Backups  []*api.BackupStatus
 	Images   []*api.ListedImage
+	// Standings says which of the images that services run have newer versions.
+	Standings []*api.ImageStanding
 	// NodeAdvice has an entry for each node that is down or drained, by id, unless the engine is older.
 	NodeAdvice map[string]*api.Advice
 	// FailedReleases has the newest release of the stacks in which that has failed.

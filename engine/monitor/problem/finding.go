@@ -32,7 +32,7 @@ type Finding struct {
 	Acknowledgement *api.Acknowledgement
 
 	isCause      bool    // findings that name its subject as their cause are folded into it; see fold
-	hasNoEvent   bool    // it is only listed, because another finding's event tells the same
+	hasNoEvent   bool    // it is only listed: another finding's event tells the same, or it isn't urgent
 	cause        Subject // the node or service whose outage explains this finding, if any
 	usedBy       Subject // a service that uses the volume; see regroup
 	isNews       bool    // it began so long after its cause that the alarm for that can't speak for it

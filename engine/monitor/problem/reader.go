@@ -15,7 +15,7 @@ import (
 var (
 	quotedCommand = regexp.MustCompile("`(orch|docker|journalctl|systemctl) [^`]*`")
 	reading       = regexp.MustCompile(`^orch (doc|doctor|events|explain|help|logs|plan|ps|stats|status|top|` +
-		`(\w+|backup target) (check|history|info|inspect|logs|ls|playbook|ps|releases|scaling|watch)) `)
+		`(\w+|backup target) (check|history|info|inspect|logs|ls|outdated|playbook|ps|releases|scaling|watch)) `)
 	changingStack = regexp.MustCompile(`^orch (build|cp|deploy|exec|job|rollback|rollout|run|secret|service|stack|` +
 		`backup (cancel|run|verify)|route (maintenance|renew|retry)|` +
 		`volume (abandon|adopt|export|import|move|recover|restore|rm|undelete)) `)

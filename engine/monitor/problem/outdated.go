@@ -1,0 +1,132 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/verdict"
+	"orch/internal/prose"
+	"orch/internal/span"
+)
+
+// These findings are all notes: a missing patch is no outage, and a script that runs doctor must not begin to fail
+// because a publisher has moved a tag.
+
+const (
+	// outdatedNotice is how long a newer image has to be there before webhooks hear of it.
+	outdatedNotice = 14 * span.Day
+	// uncheckedNotice is how long the checks of a tag have to fail to become a finding.
+	uncheckedNotice = 3 * span.Day
+)
+
+// examineStandings reports the images that may lack patches, with at most one finding of each code for a stack.
+func (ev *Evidence) examineStandings(add func(Finding)) {
+	byStack := map[string][]*api.ImageStanding{}
+	for _, image := range ev.Standings {
+		byStack[image.Stack] = append(byStack[image.Stack], image)
+	}
+	for _, s := range ev.Stacks {
+		if s.Stopped || s.Removed {
+			continue // nothing of it runs
+		}
+		ev.examineOutdated(s.Stack, byStack[s.Stack], add)
+		ev.examineUnchecked(s.Stack, byStack[s.Stack], add)
+		ev.examineOld(s.Stack, byStack[s.Stack], add)
+	}
+}
+
+func (ev *Evidence) examineOutdated(stack string, images []*api.ImageStanding, add func(Finding)) {
+	var texts []string
+	var longest time.Duration
+	needsOperator := false
+	for _, image := range images {
+		if image.State != api.ImageOutdated {
+			continue
+		}
+		lasted := ev.Now.Sub(image.OutdatedSince.AsTime())
+		longest = max(longest, lasted)
+		needsOperator = needsOperator || image.RefreshAt == nil
+		texts = append(texts, fmt.Sprintf("%s has had a newer image for %s%s",
+			image.Image, span.Coarse(lasted), ev.refreshText(image)))
+	}
+	if len(texts) == 0 {
+		return
+	}
+	advice := "run `orch stack refresh " + stack + "`"
+	if !needsOperator {
+		advice = "wait, or " + advice + " to install it now"
+	}
+	f := stackNote(stack, CodeImageOutdated, strings.Join(texts, "\n"), advice)
+	f.hasNoEvent = longest < outdatedNotice
+	add(f)
+}
+
+// refreshText returns a clause on when an outdated image is refreshed by itself, or why it isn't. It may be empty.
+func (ev *Evidence) refreshText(image *api.ImageStanding) string {
+	switch {
+	case image.RefreshAt != nil && image.RefreshAt.AsTime().After(ev.Now):
+		return ", which orch installs in " + span.Coarse(image.RefreshAt.AsTime().Sub(ev.Now))
+	case image.RefreshAt != nil:
+		return ", which orch is about to install"
+	case image.Reason != "":
+		return ", which orch doesn't install by itself: " + image.Reason
+	}
+	return ""
+}
+
+func (ev *Evidence) examineUnchecked(stack string, images []*api.ImageStanding, add func(Finding)) {
+	var texts []string
+	for _, image := range images {
+		if image.FailingSince == nil {
+			continue
+		}
+		lasted := ev.Now.Sub(image.FailingSince.AsTime())
+		if lasted < uncheckedNotice {
+			continue
+		}
+		text := fmt.Sprintf("%s couldn't be checked for newer images for %s", image.Image, span.Coarse(lasted))
+		if image.State == api.ImageUnchecked { // the reason of an outdated image is about its refresh
+			text += ": " + image.Reason
+		}
+		texts = append(texts, text)
+	}
+	if len(texts) > 0 {
+		add(stackNote(stack, CodeImageUnchecked, strings.Join(texts, "\n"),
+			"make sure that the tag still exists, that nodes reach its registry, and that `orch registry ls` has a "+
+				"valid login if it needs one"))
+	}
+}
+
+func (ev *Evidence) examineOld(stack string, images []*api.ImageStanding, add func(Finding)) {
+	var texts, advice []string
+	for _, image := range images {
+		if !verdict.IsOldImage(image, ev.Now) {
+			continue
+		}
+		age := span.Coarse(ev.Now.Sub(image.CreatedAt.AsTime()))
+		if image.State == api.ImageBuilt {
+			texts = append(texts, fmt.Sprintf("the image of %s was built %s ago", prose.List(image.Services), age))
+			service, _, _ := strings.Cut(image.Services[0], "/") // --refresh takes the service of a sidecar
+			advice = append(advice, "deploy its playbook with --refresh "+service+" to build on a newer base")
+		} else {
+			texts = append(texts, fmt.Sprintf("%s is %s old, and its tag hasn't moved", image.Image, age))
+			advice = append(advice, "find out whether the tag still gets patches, and otherwise deploy a newer one")
+		}
+	}
+	if len(texts) == 0 {
+		return
+	}
+	slices.Sort(advice)
+	f := stackNote(stack, CodeImageOld, strings.Join(texts, "\n"), strings.Join(slices.Compact(advice), "; "))
+	f.hasNoEvent = true // an old image may need no patch
+	add(f)
+}
+
+func stackNote(stack string, code Code, problem, advice string) Finding {
+	f := subject(KindStack, stack).finding(code, problem, advice)
+	f.Severity = Note
+	return f
+}
