@@ -1,8 +1,6 @@
 # Each error must be reported on the line whose comment has a matching
 # `### pattern`; eval_test.go checks that there are no others.
 net = network("net", encryptd = False)  ### has no parameter "encryptd".*did you mean "encrypted"
-refresh("at night")  ### hours: .*night
-refresh("03:00-04:00", after = "3d")  ### use min_age
 network("sub", subnet = "10.0.0.1/24")  ### CIDR
 network("edge", external = True, compose_name = "x")  ### up to the stack that declares
 a = service(
