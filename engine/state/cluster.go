@@ -46,6 +46,9 @@ func (w *writer) setCluster(s *api.SetCluster) error {
 	if s.LogArchiveSize != nil {
 		c.LogArchiveSize = s.LogArchiveSize
 	}
+	if s.TagCheckInterval != nil {
+		c.TagCheckInterval = s.TagCheckInterval
+	}
 	if s.Lineage != nil { // the cluster has just been restored from a backup
 		c.Lineage = s.Lineage
 		for _, t := range w.BackupTargets() {
@@ -88,6 +91,6 @@ func changesNothing(s *api.SetCluster) bool {
 	if s == nil {
 		return true
 	}
-	changesOtherFields := s.Version != 0 || s.Lineage != nil || s.LogArchiveSize != nil
+	changesOtherFields := s.Version != 0 || s.Lineage != nil || s.LogArchiveSize != nil || s.TagCheckInterval != nil
 	return !changesTrustOrLock(s) && !changesOtherFields
 }

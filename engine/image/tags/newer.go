@@ -1,6 +1,7 @@
 package tags
 
 import (
+	"maps"
 	"slices"
 
 	"orch/engine/api"
@@ -18,7 +19,7 @@ func Newer(row *api.Tag, digest string, platforms []string) (all []*api.TagImage
 	for _, later := range images[i+1:] {
 		if IsSame(images[i], later, platforms) {
 			all = nil // the tag has returned to this image, so those in between were withdrawn
-		} else {
+		} else if later.SeenAt != nil { // otherwise another stack runs it, but it may be older or withdrawn
 			all = append(all, later)
 		}
 	}
@@ -33,6 +34,9 @@ func IsSame(a, b *api.TagImage, platforms []string) bool {
 	}
 	if len(a.Platforms) == 0 || len(b.Platforms) == 0 {
 		return false // the registry has deleted one of them
+	}
+	if !slices.ContainsFunc(platforms, func(p string) bool { return a.Platforms[p] != "" }) {
+		return maps.Equal(a.Platforms, b.Platforms) // the nodes emulate another platform, and it is unknown which
 	}
 	return !slices.ContainsFunc(platforms, func(p string) bool { return a.Platforms[p] != b.Platforms[p] })
 }

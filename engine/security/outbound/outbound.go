@@ -39,6 +39,16 @@ func Probe(v state.View, service, address string) error {
 	return checkGrants(v, seal.Key{}, holdersOf(releases), reach)
 }
 
+// Registry returns an error if nodes may not be asked about the image of a task, which a stack runs, at its registry.
+func Registry(v state.View, stack string, t *api.TaskSpec) error {
+	host := confine.RegistryOf(t)
+	if host == "" {
+		return nil
+	}
+	reach := &api.Reach{Grant: confine.Registry + host, What: "has nodes pull an image from " + host}
+	return checkGrants(v, seal.Key{}, holdersOf(releasesInEffect(v, stack)), reach)
+}
+
 var errRemoved = errors.New("its stack has been removed")
 
 // probeReach returns what a probe reaches, or nil if that is a service of its own stack.
