@@ -194,6 +194,14 @@ var may = map[string][]string{
 	"engine/image/layerfile": {"engine/api/layerchunk", "internal/imagearchive"},
 	"engine/image/prefetch":  {"engine/api", "engine/spec", "engine/state", "engine/control/loop"},
 	"engine/image/tags":      {"engine/api", "engine/spec", "engine/state", "engine/security/registry"},
+	"engine/image/tagcheck": {
+		"engine/api", "engine/spec", "engine/state", "engine/image/tags", "engine/security/registry",
+		"engine/security/outbound",
+	},
+	"engine/image/tagcheck/tagloop": {
+		"engine/api", "engine/spec", "engine/state", "engine/control/loop", "engine/image/tags",
+		"engine/image/tagcheck", "engine/security/registry", "engine/security/seal",
+	},
 
 	"engine/backup/cluster": {
 		"engine/api", "engine/api/repository", "engine/backup/target", "engine/control/loop", "engine/image/layerfile",
@@ -269,7 +277,7 @@ var may = map[string][]string{
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
 		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem", "engine/monitor/review",
-		"engine/advice",
+		"engine/advice", "engine/image/tagcheck",
 	},
 	"engine/clusterapi/draft": {
 		"engine/certs",                      // whether a route's own certificate is usable
@@ -504,6 +512,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/backup":                nil,
 	"engine/image/keep":            nil,
 	"engine/image/tags":            nil,
+	"engine/image/tagcheck":        nil,
 	"engine/certs":                 nil,
 	"engine/control/rotate":        {"context"}, // package draft takes one
 	"engine/control/console":       nil,
