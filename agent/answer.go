@@ -21,6 +21,8 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		return &api.Answer{Findings: a.plane.Check(ctx, k.Check)}
 	case *api.Ask_Image:
 		return &api.Answer{Image: a.docker.Resolve(ctx, k.Image)}
+	case *api.Ask_Tag:
+		return &api.Answer{Tag: a.docker.CheckTag(ctx, k.Tag)}
 	case *api.Ask_RegistryLogin:
 		return &api.Answer{RegistryLogin: a.docker.CheckLogin(ctx, k.RegistryLogin)}
 	case *api.Ask_Prefetch:

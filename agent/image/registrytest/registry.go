@@ -1,7 +1,7 @@
 // Package registrytest is a read-only image registry on the loopback interface, for tests. Its methods may be called
-// from any goroutine.
+// from any goroutine. Distribution runs a real registry instead.
 //
-// It follows these sources:
+// Registry follows these sources:
 //   - github.com/distribution/distribution: registry/handlers/manifests.go for manifests and content negotiation;
 //     registry/auth/token/accesscontroller.go, docs/content/spec/auth/token.md and oauth.md for tokens;
 //     registry/auth/htpasswd/access.go for passwords.
@@ -40,16 +40,18 @@ const (
 
 // Config describes a registry. The zero value is a public registry that speaks plain HTTP.
 type Config struct {
-	Auth Auth
-	TLS  *tls.Config // nil: plain HTTP
+	Auth       Auth
+	TLS        *tls.Config // nil: plain HTTP
+	RetryAfter string      // the header that it sends with a 429; "": none
 }
 
 // Registry is a running registry.
 type Registry struct {
 	Host string // 127.0.0.1:PORT
 
-	auth   Auth
-	server *httptest.Server
+	auth       Auth
+	retryAfter string
+	server     *httptest.Server
 
 	mu      sync.Mutex
 	mode    Mode
@@ -65,7 +67,7 @@ type Usage struct {
 
 // Start starts a registry without images.
 func Start(cfg Config) *Registry {
-	r := &Registry{auth: cfg.Auth, content: map[string]content{}}
+	r := &Registry{auth: cfg.Auth, retryAfter: cfg.RetryAfter, content: map[string]content{}}
 	r.server = httptest.NewUnstartedServer(http.HandlerFunc(r.serve))
 	r.server.Config.ErrorLog = log.New(io.Discard, "", 0) // clients try TLS first
 	r.server.TLS = cfg.TLS
@@ -114,6 +116,7 @@ func (r *Registry) serve(w http.ResponseWriter, req *http.Request) {
 	case mode == Slow:
 		<-req.Context().Done()
 	case mode == Throttled:
+		r.setRetryAfter(w)
 		http.Error(w, "Too Many Requests", http.StatusTooManyRequests)
 	case req.URL.Path == tokenPath:
 		r.issueToken(w, req)
@@ -156,6 +159,7 @@ func (r *Registry) serveManifest(w http.ResponseWriter, req *http.Request, path 
 	accepts := func(header string) bool { return strings.Contains(header, manifest.MediaType) }
 	switch {
 	case mode == PullLimit && req.Method == http.MethodGet:
+		r.setRetryAfter(w)
 		fail(w, http.StatusTooManyRequests, "TOOMANYREQUESTS", "You have reached your pull rate limit.")
 	case !found || !slices.ContainsFunc(req.Header.Values("Accept"), accepts):
 		fail(w, http.StatusNotFound, "MANIFEST_UNKNOWN", "manifest unknown")
@@ -164,6 +168,12 @@ func (r *Registry) serveManifest(w http.ResponseWriter, req *http.Request, path 
 			w.Header().Set("Docker-Content-Digest", manifest.Digest)
 		}
 		manifest.write(w)
+	}
+}
+
+func (r *Registry) setRetryAfter(w http.ResponseWriter) {
+	if r.retryAfter != "" {
+		w.Header().Set("Retry-After", r.retryAfter)
 	}
 }
 

@@ -128,14 +128,14 @@ func (repo repository) send(request *http.Request) (*http.Response, error) {
 	response, err := repo.client.Do(request)
 	switch refused, isRefused := errors.AsType[*errcode.ErrorResponse](err); {
 	case isRefused: // by the token server
-		return nil, &statusError{refused.URL.Host, refused.StatusCode}
+		return nil, &statusError{host: refused.URL.Host, code: refused.StatusCode}
 	case errors.Is(err, auth.ErrBasicCredentialNotFound):
-		return nil, &statusError{repo.url.Host, http.StatusUnauthorized}
+		return nil, &statusError{host: repo.url.Host, code: http.StatusUnauthorized}
 	case err != nil:
 		return nil, err
 	case response.StatusCode != http.StatusOK:
 		response.Body.Close()
-		return nil, &statusError{repo.url.Host, response.StatusCode}
+		return nil, &statusError{repo.url.Host, response.StatusCode, response.Header.Get("Retry-After")}
 	}
 	return response, nil
 }
@@ -149,8 +149,9 @@ func tagOrDigest(image reference.Named) string {
 
 // statusError is an error response of a registry.
 type statusError struct {
-	host string
-	code int
+	host       string
+	code       int
+	retryAfter string // its Retry-After header, if any
 }
 
 // isRegistryResponse reports whether a registry has sent err, which means that it is reachable.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
+	"github.com/stretchr/testify/require"
 
 	"orch/agent/image/registrytest"
 	"orch/agent/runtime/docker"
@@ -251,4 +252,25 @@ func TestPrivateImages(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Docker pulls from a real registry with tokens, and a check then reads the image's date from the node alone.
+func TestDateOfAnImageFromARealRegistry(t *testing.T) {
+	testneed.Programs(t, registrytest.DistributionProgram)
+	n := newNode(t, registrytest.Open)
+	remote, err := registrytest.StartDistribution(t.Context(), registrytest.DistributionConfig{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer remote.Close()
+	created := time.Date(2024, 5, 6, 7, 8, 9, 0, time.UTC)
+	files := map[string][]byte{"version": []byte(remote.Host)}
+	digest, err := remote.Push(t.Context(), "app", "1",
+		registrytest.Image{Files: files, Created: created}, registrytest.Image{Platform: "linux/s390x", Files: files})
+	require.NoError(t, err)
+
+	query := &api.TagQuery{Kind: api.TagCreated, Image: remote.Host + "/app:1@" + digest}
+	require.True(t, n.rt.CheckTag(t.Context(), query).Absent)
+	n.Registry.Host = remote.Host // the node now pulls from there, and its cleanup removes that image
+	require.NoError(t, n.prepare("app:1@"+digest))
+	remote.Close()
+	require.Equal(t, created, n.rt.CheckTag(t.Context(), query).CreatedAt.AsTime())
 }
