@@ -20,6 +20,7 @@ import (
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/dispatch"
 	"orch/engine/image"
+	"orch/engine/image/tagcheck/tagloop"
 	"orch/engine/membership"
 	"orch/engine/membership/datadir"
 	"orch/engine/monitor/event"
@@ -72,6 +73,7 @@ type Engine struct {
 	scaling    *scaleloop.Loop
 	history    *event.Ring
 	reviews    *reviewloop.Loop
+	tagChecks  *tagloop.Loop
 	examiner   *examiner.Loop
 	timings    metrics.Timings
 	serving    atomic.Bool // it leads and is ready to serve

@@ -104,6 +104,7 @@ func (e *Engine) loops() []loop.Loop {
 		loop.Steps("the consoles' loop", console.Next,
 			&api.Task{}, &api.Service{}, &api.Stack{}, &api.Node{}, &api.Volume{}, &api.Release{}),
 		{Name: "the prefetching of images", Run: prefetches.Run},
+		{Name: "the checks of tags", Run: e.tagChecks.Run},
 		{Name: "the backups' loop", Run: e.scheduleBackups},
 		{Name: "the backups of the cluster's state", Run: e.stateBackups().Run},
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),

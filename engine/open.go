@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/backup/target"
 	"orch/engine/dispatch"
+	"orch/engine/image/tagcheck/tagloop"
 	"orch/engine/membership"
 	"orch/engine/membership/datadir"
 	"orch/engine/membership/enroll"
@@ -138,6 +139,7 @@ func (e *Engine) assemble() {
 		},
 	}
 	e.reviews = &reviewloop.Loop{Store: e.store, Requests: e.dispatcher.Requests, Logger: e.cfg.Logger}
+	e.tagChecks = &tagloop.Loop{Store: e.store, Ask: e.dispatcher.Ask, Key: e.key, Logger: e.cfg.Logger}
 	e.scaling = e.newAutoscaler()
 	e.images = e.openImages(e.dispatcher)
 	e.Member = &membership.Member{

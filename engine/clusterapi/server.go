@@ -82,6 +82,8 @@ type Server struct {
 	Review func(context.Context, *api.Rollout) *api.Regression
 	// Scaling returns how the count of a service with autoscale is decided. history adds the record of its load.
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
+	// Standings says whether the images of a stack are up to date. If it is nil, this leader has checked no tag.
+	Standings func(v state.View, stack string) []*api.ImageStanding
 	// NoteTunnel keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
 	NoteTunnel func(service string)
 	// Spans asks a task, given by id, for the spans of the history that it writes. If it is nil, no history responds.
