@@ -48,6 +48,7 @@ var announcers = []struct {
 	}},
 	{announceIf(isDeploying), []string{"service create"}},
 	{announceIf(hasSettings), []string{"route settings", "cluster log-archive"}},
+	{announceIf(hasArguments), []string{"image checks"}},
 	{announceIf(isUpload), []string{"cp"}},
 	// Standard error belongs to the program in the task, so scripts get nothing else there.
 	{announceIf(isWatched), []string{"attach", "console", "exec"}},
@@ -76,7 +77,7 @@ var announcers = []struct {
 		"secret inspect", "secret ls", "secret recipient", "secret watch",
 		"service inspect", "service logs", "service ls", "service ps", "service scaling",
 		"stack ls", "stack playbook", "stack ps", "stack releases",
-		"volume export", "volume inspect", "volume ls", "webhook ls", "image ls",
+		"volume export", "volume inspect", "volume ls", "webhook ls", "image ls", "image outdated",
 	}},
 	// These work with files and texts on this machine.
 	{nil, []string{
@@ -167,6 +168,8 @@ func hasSettings(cmd *cobra.Command, _ []string) bool {
 	})
 	return found
 }
+
+func hasArguments(_ *cobra.Command, args []string) bool { return len(args) > 0 }
 
 // isUpload reports whether `orch cp` copies into a task.
 func isUpload(_ *cobra.Command, args []string) bool { return inside.IsInTask(args[1]) }

@@ -142,6 +142,7 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
 		}
 	}
 	c.Start()
+	c.Orch("image", "checks", "off") // their requests would count as those of a plan
 	says(0, "release 1", "run", "--set", "name=a")
 	if out := c.Orch("service", "inspect", "a/web"); !strings.Contains(out, first) {
 		t.Fatalf("the first release hasn't resolved the tag:\n%s", out)

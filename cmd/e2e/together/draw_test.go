@@ -91,6 +91,7 @@ var steps = []step{
 	{"RemoveWebhook", 1, "orch webhook rm chat"},
 	{"AcknowledgeProblem", 4, "orch problem acknowledge " + problemNames + " --reason known {|--for 1h}"},
 	{"WithdrawAcknowledgement", 1, "orch problem withdraw " + problemNames},
+	{"SetTagChecks", 1, "orch image checks {1h|off}"},
 	{"SetLogArchive", 1, "orch cluster log-archive --size 1Gi"},
 
 	{"ChangeAllowance", 6, "orch operator {allow|allow|disallow} team " +

@@ -20,12 +20,12 @@ import (
 
 func imageCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "image", Short: "List images and remove unused ones",
+		Use: "image", Short: "List images, find outdated ones and remove unused ones",
 		Long: `The engines store the images that playbooks build (` + "`orch doc build`" + `). Nodes load
 those, and pull all others from registries. Both remove unused images
 automatically.`,
 	}
-	cmd.AddCommand(imageLs(), imagePrune())
+	cmd.AddCommand(imageLs(), imageOutdated(), imageChecks(), imagePrune())
 	return cmd
 }
 

@@ -1,0 +1,36 @@
+package manage
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+)
+
+func TestNotesOnImages(t *testing.T) {
+	now := time.Now()
+	daysAgo := func(n int) *timestamppb.Timestamp {
+		return timestamppb.New(now.Add(-time.Duration(n) * 24 * time.Hour))
+	}
+	notes := standingNotes([]*api.ImageStanding{
+		{Stack: "blog", Image: "build:.", State: api.ImageBuilt, CreatedAt: daysAgo(200)},
+		{Stack: "blog", Image: "redis:8", State: api.ImageCurrent, CreatedAt: daysAgo(170)},
+		{Stack: "blog", Image: "wordpress:6", State: api.ImageCurrent, CreatedAt: daysAgo(200)},
+		{Stack: "shop", Image: "a:1", State: api.ImageUnchecked, Reason: "it hasn't been checked yet"},
+		{Stack: "shop", Image: "b:1", State: api.ImageUnchecked, Reason: "it hasn't been checked yet"},
+		{Stack: "shop", Image: "c:1", State: api.ImageOutdated, CreatedAt: daysAgo(200)},
+		{Stack: "shop", Image: "d:1", State: api.ImageOutdated, FailingSince: daysAgo(4)},
+	}, now)
+	require.Equal(t, strings.Fields(`
+		build:. in blog: It was built more than six months ago, so it may lack patches:
+		`+"`orch deploy --refresh SERVICE`"+` builds it on the newest base image.
+		wordpress:6 in blog: It is more than six months old and its tag has no newer image: check whether the tag is
+		still maintained.
+		a:1 in shop, b:1 in shop: Not checked: it hasn't been checked yet.
+		d:1 in shop: Its checks have been failing for 4d.
+		To install the newer images, run `+"`orch stack refresh shop`."), strings.Fields(notes))
+}
