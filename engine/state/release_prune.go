@@ -30,7 +30,7 @@ func (w *writer) pruneVersions(svc *api.Service) {
 }
 
 // pruneReleases deletes the oldest releases, except those that a service still runs or could be
-// rolled back to, and then unreferenced bundles.
+// rolled back to, and those that the next deployment is compared with. Then it deletes unreferenced bundles.
 func (w *writer) pruneReleases(stack string) {
 	needed := map[uint64]bool{w.Stack(stack).GetStableRelease(): true}
 	for _, s := range w.ServicesOf(stack) {
@@ -43,6 +43,11 @@ func (w *writer) pruneReleases(stack string) {
 		}
 	}
 	all := w.Releases(stack)
+	if w.set >= keepsDeployments {
+		for _, number := range releasesForReverts(all) {
+			needed[number] = true
+		}
+	}
 	for i, r := range all {
 		if len(all)-i > keptReleases && !needed[r.Number] {
 			w.markGeneratedSecrets(r)

@@ -50,7 +50,7 @@ func stackLs() *cobra.Command {
 
 func stackReleases() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "releases STACK", Short: "List a stack's last 10 releases, newest first",
+		Use: "releases STACK", Short: "List a stack's recent releases, newest first",
 		Args: cli.Exactly("a stack"),
 		Long: `List the releases of a stack that are kept, newest first. Commit subjects,
 messages and the reason why a release did not succeed follow the table, on

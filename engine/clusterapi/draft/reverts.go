@@ -56,10 +56,13 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 			all = append(all, line)
 		}
 	}
+	noteWithoutOrigin := func(what string, r *api.Release) {
+		all = append(all, fmt.Sprintf("%s (release %d or earlier)", what, r.Number))
+	}
 	// A rollback is only undone by deploying the same content that it has rolled back. A changed playbook isn't
 	// reported.
 	rollback := rollbackInEffect(v, deployment)
-	if rollback != nil && d.contentHash(v) == contentHash(v, deployment) {
+	if rollback != nil && d.repeats(v, deployment) {
 		note(phrase.Cause(rollback), rollback)
 	}
 	for _, value := range d.newSecrets {
@@ -68,18 +71,36 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 		}
 	}
 	for _, svc := range next.Spec.Services {
-		if r := removedBy(v, deployment, svc.Name); r != nil {
+		r := removedBy(v, deployment, svc.Name)
+		if r == nil {
+			continue
+		}
+		if mayHaveInherited(v, r, svc.Name, api.ActionRemove) {
+			noteWithoutOrigin(phrase.Text(phrase.Remove(svc.Name)), r)
+		} else {
 			note(phrase.Cause(r), r)
 		}
 	}
 	for _, s := range scaledServices(v, d.previousCounts, next.Spec) {
-		note(fmt.Sprintf("%s=%d", s.service.Name, s.replicas), s.by)
+		count := fmt.Sprintf("%s=%d", s.service.Name, s.replicas)
+		if mayHaveInherited(v, s.by, s.service.Name, api.ActionScale) {
+			noteWithoutOrigin(count, s.by)
+		} else {
+			note(count, s.by)
+		}
 	}
 	flags, setBy := droppedParams(v, deployment, next)
 	for _, flag := range flags {
 		note(flag, setBy)
 	}
 	return all
+}
+
+// mayHaveInherited reports whether r, the oldest release with a change to a service, may only have carried that on from
+// one that is no longer kept. action is that of the step which makes such a change.
+func mayHaveInherited(v state.View, r *api.Release, service, action string) bool {
+	followsGap := r.Number > 1 && v.Release(r.Stack, r.Number-1) == nil
+	return followsGap && state.Step(r, service).GetAction() != action
 }
 
 // droppedParams returns the parameters of the last deployment that are still in effect and that next doesn't give, as
@@ -101,22 +122,6 @@ func droppedParams(v state.View, deployment, next *api.Release) (flags []string,
 		}
 	}
 	return flags, setBy
-}
-
-// rollbackInEffect returns the newest rollback after a deployment, or nil. It also returns nil if the stack runs
-// what the deployment declares again.
-func rollbackInEffect(v state.View, deployment *api.Release) *api.Release {
-	running := currentRelease(v, v.Stack(deployment.Stack))
-	for r := running; r != nil && r.Number > deployment.Number; r = v.Release(deployment.Stack, r.Number-1) {
-		if !isRollbackRelease(r) || r.Outcome == api.OutcomeRolledBack {
-			continue
-		}
-		if contentHash(v, running) == contentHash(v, deployment) {
-			return nil
-		}
-		return r
-	}
-	return nil
 }
 
 // valueUndoneBy returns the rollback that has taken a secret back from the value that a deployment gave it, if value is
@@ -194,9 +199,13 @@ func keepParams(v state.View, stack, given string) (string, error) {
 // Amendments returns what operators did to a stack since it was last deployed from a playbook, oldest first. It
 // leaves out the releases that were undone or cut short by a newer one.
 func Amendments(v state.View, stack string) (all []string) {
-	last := lastDeployment(v, stack)
-	for _, r := range v.Releases(stack) {
-		if r.Number > last.GetNumber() && r.Outcome != api.OutcomeRolledBack && r.Outcome != api.OutcomeSuperseded {
+	last := lastDeployment(v, stack).GetNumber()
+	later := filter(v.Releases(stack), func(r *api.Release) bool { return r.Number > last })
+	if total := int(v.Stack(stack).GetRelease() - last); last > 0 && total > len(later) {
+		all = append(all, fmt.Sprintf("(some releases are no longer kept: %d of %d)", total-len(later), total))
+	}
+	for _, r := range later {
+		if r.Outcome != api.OutcomeRolledBack && r.Outcome != api.OutcomeSuperseded {
 			all = append(all, fmt.Sprintf("release %d by %s: %s", r.Number, r.By, phrase.Cause(r)))
 		}
 	}

@@ -1,0 +1,73 @@
+package draft
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// Whether a deployment would undo an operator's rollback. Refreshes may have changed the digests of images before and
+// after it, which says nothing about the playbook.
+
+// rollbackInEffect returns the newest rollback after a deployment, or nil. It also returns nil if the stack runs
+// what the deployment declares again.
+func rollbackInEffect(v state.View, deployment *api.Release) *api.Release {
+	running := currentRelease(v, v.Stack(deployment.Stack))
+	standing := filter(v.Releases(deployment.Stack), func(r *api.Release) bool {
+		return r.Number > deployment.Number && r.Number <= running.GetNumber() && !wasAborted(r)
+	})
+	for i, r := range slices.Backward(standing) {
+		if !isRollbackRelease(r) {
+			continue
+		}
+		// A deployment keeps the images that run, so it doesn't undo the rollback of a refresh.
+		staysAfterDeployment := !state.GoesBackPast(r, deployment.Number)
+		if i > 0 && staysAfterDeployment && differsOnlyInDigests(standing[i-1], r) {
+			continue
+		}
+		if contentHash(v, running) == contentHash(v, deployment) {
+			return nil
+		}
+		return r
+	}
+	return nil
+}
+
+// differsOnlyInDigests reports whether two releases declare the same, except for the digests of some images.
+func differsOnlyInDigests(a, b *api.Release) bool {
+	hashWithTags := func(r *api.Release) string {
+		s := proto.CloneOf(r.Spec)
+		for _, svc := range s.Services {
+			dropDigests(svc.Task)
+		}
+		return declaredHash(s)
+	}
+	return hashWithTags(a) == hashWithTags(b) && declaredHash(a.Spec) != declaredHash(b.Spec)
+}
+
+// repeats reports whether the draft brings back the content of a deployment. The images that it only keeps from what
+// the stack runs may have other digests.
+func (d *Draft) repeats(v state.View, deployment *api.Release) bool {
+	if d.contentHash(v) == contentHash(v, currentRelease(v, v.Stack(deployment.Stack))) {
+		return false // the stack has this content already
+	}
+	isKept := map[string]bool{} // by program
+	for _, use := range d.keptImages {
+		for _, program := range use.programs {
+			isKept[program.Name] = true
+		}
+	}
+	next := spec.Programs(d.Release.Spec).Services
+	refreshed := proto.CloneOf(deployment)
+	for _, program := range spec.Programs(refreshed.Spec).Services {
+		image := spec.Find(next, program.Name).GetTask().GetImage()
+		if isKept[program.Name] && spec.WithoutDigest(image) == spec.WithoutDigest(program.Task.Image) {
+			program.Task.Image = image
+		}
+	}
+	return d.contentHash(v) == contentHash(v, refreshed)
+}
