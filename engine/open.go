@@ -131,6 +131,7 @@ func (e *Engine) openStore(keys datadir.Keys) (err error) {
 // assemble creates the parts that work on the store. Each one uses those before it.
 func (e *Engine) assemble() {
 	e.history.IsAcknowledged = e.isAcknowledged
+	e.history.View = e.store.View
 	e.dispatcher = &dispatch.Dispatcher{
 		Store: e.store, Open: e.key.Open, Membership: enroll.Membership, Serves: e.serving.Load,
 		Predecessor: e.store.Predecessor, Logger: e.cfg.Logger,

@@ -41,7 +41,7 @@ var announcers = []struct {
 		"route maintenance off", "route maintenance on", "route renew", "route retry",
 		"secret create", "secret rm", "secret rotate",
 		"service restart", "service rm", "service rollback", "service scale", "service set", "service update",
-		"stack rm", "stack rollback", "stack start", "stack stop",
+		"stack refresh", "stack rm", "stack rollback", "stack start", "stack stop",
 		"volume abandon", "volume adopt", "volume import", "volume move", "volume purge", "volume rm",
 		"volume undelete", "volume restore", "volume recover", "volume rename",
 		"webhook add", "webhook rm", "webhook test",

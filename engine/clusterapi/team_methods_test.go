@@ -61,6 +61,7 @@ func TestEveryMethodOfDeployersRefusesOtherStacks(t *testing.T) {
 
 		"SetStack":        calling(d.SetStack, &api.SetStackRequest{Name: "b", Action: api.StackStop}),
 		"RollbackStack":   calling(d.RollbackStack, &api.RollbackStackRequest{Stack: "b", Confirm: true}),
+		"RefreshStack":    calling(d.RefreshStack, &api.RefreshStackRequest{Stack: "b", DryRun: true}),
 		"ScaleService":    calling(d.ScaleService, &api.ScaleServiceRequest{Service: web, Replicas: 1}),
 		"RestartService":  calling(d.RestartService, &api.RestartServiceRequest{Service: web}),
 		"RollbackService": calling(d.RollbackService, &api.RollbackServiceRequest{Service: web, Confirm: true}),

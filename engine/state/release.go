@@ -117,7 +117,10 @@ func (w *writer) stackWithRelease(old *api.Stack, p *api.PutRelease) *api.Stack 
 		st.CreatedAt = w.now
 	}
 	st.Release++
-	w.renewTTL(st, p.Release.Spec)
+	// A preview that nobody deploys any more has to expire, even if its tags keep moving.
+	if !p.Release.Refresh.GetAutomatic() {
+		w.renewTTL(st, p.Release.Spec)
+	}
 	return st
 }
 

@@ -48,12 +48,15 @@ func (w *writer) pruneReleases(stack string) {
 			needed[number] = true
 		}
 	}
+	var deleted []*api.Release
 	for i, r := range all {
 		if len(all)-i > keptReleases && !needed[r.Number] {
 			w.markGeneratedSecrets(r)
 			w.delete(releaseTable, r)
+			deleted = append(deleted, r)
 		}
 	}
+	w.recordPastImages(stack, deleted)
 	w.pruneBundles()
 }
 

@@ -232,6 +232,7 @@ var may = map[string][]string{
 	"engine/monitor/examiner": {
 		"engine/api", "engine/control/loop", "engine/monitor/problem",
 		"engine/state", "engine/volume/drain", "engine/monitor/event",
+		"engine/verdict", // the way back from a failed refresh
 	},
 	"engine/monitor/problem": {
 		"engine/advice", "engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
@@ -291,6 +292,7 @@ var may = map[string][]string{
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 		"engine/volume/rename",
 		"engine/advice",
+		"engine/image/tags", // which tags a refresh follows
 	},
 	"engine/control/console": {"engine/api", "engine/api/volumeop", "engine/spec", "engine/state", "engine/schedule"},
 	"engine/control/rotate": {

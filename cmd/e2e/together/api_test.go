@@ -153,6 +153,9 @@ func (n nodes) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answe
 	if requestOf(ctx).operator == team {
 		n.c.check(checkQuery(n.c.State.View(), query))
 	}
+	if digest := n.c.digests[query.GetImage().GetImage()]; digest != "" {
+		return &api.Answer{Image: &api.ImageDigest{Digest: digest}}, nil
+	}
 	return &api.Answer{Image: &api.ImageDigest{Local: true}}, nil
 }
 

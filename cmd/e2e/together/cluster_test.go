@@ -70,6 +70,8 @@ type cluster struct {
 	checksViews    bool
 	viewed         []*api.StackStatus // what the views had to show when they were last checked
 	viewedConcerns map[string]concern // the same for doctor, by stack
+
+	digests map[string]string // of the tags that a registry has; all other images are local
 }
 
 // The first host is the engine.
@@ -95,6 +97,7 @@ func newCluster() *cluster {
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
 	c.Loops = append(c.Loops, rotate.Planner{Key: c.key}.Next, grants.Upgrade{Key: c.key}.Next, keep.Next, console.Next)
+	c.history.View = func() state.View { return c.State.View() }
 	c.api = c.handler()
 	c.Break("app:bad", crash, -1, -1)
 	c.Fate = func(t *api.Task) (f simulate.Fate) {

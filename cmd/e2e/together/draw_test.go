@@ -45,6 +45,7 @@ var steps = []step{
 	{"ScaleService", 6, "orch service scale SERVICE{=0|=1|=1|=2| --auto}"},
 	{"UpdateService", 6, "orch service update SERVICE " +
 		"{--image app:3|--image app:bad|--image 127.0.0.1:5000/app:1|--publish-add 8001:80|--reserve-memory 2Gi}"},
+	{"RefreshStack", 2, "orch stack refresh STACK"},
 	{"RestartService", 3, "orch service restart SERVICE"},
 	{"RemoveService", 3, "orch service rm SERVICE {|--force}"},
 	{"SignalRollout", 10, "orch rollout {promote|abort|pause|resume|retry} ROLLOUT"},

@@ -15,6 +15,7 @@ var procedures = map[string]string{
 	"stop":              apiconnect.ClusterServiceSetStackProcedure,
 	"rollback":          apiconnect.ClusterServiceRollbackStackProcedure,
 	"rollback-service":  apiconnect.ClusterServiceRollbackServiceProcedure,
+	"refresh":           apiconnect.ClusterServiceRefreshStackProcedure,
 	"restart":           apiconnect.ClusterServiceRestartServiceProcedure,
 	"scale":             apiconnect.ClusterServiceScaleServiceProcedure,
 	"pin":               apiconnect.ClusterServiceScaleServiceProcedure,

@@ -20,6 +20,7 @@ import (
 // stack is the view of a stack: its services and what they depend on, its routes, volumes and releases.
 func (s *session) stack(name string) content {
 	var releases stackReleases
+	var refresh stackRefresh
 	var listed listedVolumes
 	operations := &volumesView{session: s}
 	canaries := canaryTraffic{}
@@ -34,7 +35,10 @@ func (s *session) stack(name string) content {
 			s.loadVolumes(ctx, &listed, &api.ListVolumesRequest{Stack: name})
 			volumes = stackVolumes(name, listed)
 		}
-		items := []*tree.Element{stackHeading(cs, st).element(), stackVerdict(cs, st)}
+		head := stackHeading(cs, st)
+		refreshButton, refreshNotice := refresh.button(ctx, s.client, cs, st)
+		head.Buttons = append(head.Buttons, refreshButton...)
+		items := []*tree.Element{head.element(), stackVerdict(cs, st), refreshNotice}
 		items = append(items, operations.running(ctx, cs, listed.response.GetVolumes())...)
 		for _, svc := range st.Services {
 			id := spec.ServiceID(name, svc.Name)

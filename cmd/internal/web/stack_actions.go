@@ -14,6 +14,7 @@ import (
 
 var stackActions = map[string]action{
 	"stop": setStack(api.StackStop, "Stopping stack %s."), "start": setStack(api.StackStart, "Starting stack %s."),
+	"refresh": refreshStack,
 	"rollback": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
 		n, err := strconv.ParseUint(f.Get("release"), 10, 64)
 		if err != nil {

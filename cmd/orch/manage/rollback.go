@@ -175,7 +175,7 @@ func confirmStackRollback(
 	out, question := cmd.ErrOrStderr(), fmt.Sprintf("Roll stack %s back to release %d", preview.Stack, preview.Repeats)
 	if !data {
 		mentionSnapshots(out, preview)
-		return askRollback(cmd, yes, preview, question+"?")
+		return askAboutPreview(cmd, yes, preview, question+"?")
 	}
 	printChanges(out, preview)
 	printDropped(out, preview.Snapshots)
@@ -190,7 +190,7 @@ func confirmRollback(
 	if err := printTarget(cmd, client, what, preview); err != nil {
 		return err
 	}
-	return askRollback(cmd, yes, preview, question)
+	return askAboutPreview(cmd, yes, preview, question)
 }
 
 func printTarget(cmd *cobra.Command, client clients.Cluster, what string, preview *api.ApplyResponse) error {
@@ -223,8 +223,8 @@ func printLaterReleases(out io.Writer, releases []*api.Release, target uint64) {
 	}
 }
 
-// askRollback asks on a terminal. If a service would start without its data, a script needs --yes, too.
-func askRollback(cmd *cobra.Command, yes bool, preview *api.ApplyResponse, question string) error {
+// askAboutPreview asks on a terminal. If a service would start without its data, a script needs --yes, too.
+func askAboutPreview(cmd *cobra.Command, yes bool, preview *api.ApplyResponse, question string) error {
 	if !yes && slices.ContainsFunc(preview.Detached, (*api.DetachedData).GetStartsEmpty) {
 		printChanges(cmd.ErrOrStderr(), preview)
 		return cli.Confirm(cmd, false, question)

@@ -18,9 +18,9 @@ import (
 )
 
 func stackCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "stack", Short: "Inspect, stop, start, remove and roll back stacks"}
+	cmd := &cobra.Command{Use: "stack", Short: "Inspect, stop, start, refresh, remove and roll back stacks"}
 	cmd.AddCommand(stackLs(), stackPs(), stackStop(), stackStart(), stackRm(), stackReleases(), stackRollback(),
-		stackPlaybook())
+		stackRefresh(), stackPlaybook())
 	return cmd
 }
 

@@ -128,6 +128,9 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 // printStackStatus prints the state of a stack, and a line for each of its services.
 func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackStatus) error {
 	printStackVerdict(cmd.OutOrStdout(), s)
+	if advice := restoreAdvice(cmd.Context(), client, s); advice != "" {
+		fmt.Fprintln(cmd.OutOrStdout(), advice)
+	}
 	source, err := render.RunningSource(cmd.Context(), client, s)
 	if err != nil { // the rest is still worth showing
 		fmt.Fprintln(cmd.ErrOrStderr(), "orch: cannot show the source: "+clients.Explain(err))

@@ -162,7 +162,10 @@ func (d *Draft) keepQueuedRelease(v state.View) {
 
 // CheckStarted returns an error if the stack of a service is stopped.
 func CheckStarted(v state.View, service string) error {
-	stack := v.Service(service).GetStack()
+	return checkStackStarted(v, v.Service(service).GetStack())
+}
+
+func checkStackStarted(v state.View, stack string) error {
 	if !v.Stack(stack).GetStopped() {
 		return nil
 	}

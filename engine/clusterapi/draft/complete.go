@@ -184,13 +184,8 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
 	// The modes come first. Until they are settled, an unchanged task with a secret file seems to have a new version.
 	secretsWithoutMode := b.keepSecretModes(ctx, v, old, d)
-	if d.isFromPlaybook() || d.serviceToResolve != "" {
-		if err := b.resolveTags(ctx, old, d); err != nil {
-			return err
-		}
-		if err := b.fillImageVolumes(ctx, v, old, d); err != nil {
-			return err
-		}
+	if err := b.settleImages(ctx, v, old, d); err != nil {
+		return err
 	}
 	d.applyPlannedModes(secretsWithoutMode) // it compares with a saved plan's hash, which includes the digests
 	if d.isFromPlaybook() {
@@ -198,6 +193,22 @@ func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackS
 	}
 	d.hashUneditedFolders(v, old) // last, as it must only touch the tasks that are still to be replaced
 	return nil
+}
+
+// settleImages leaves the digests of the images that a draft looks up, and the volumes for their VOLUMEs.
+func (b *Builder) settleImages(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) (err error) {
+	switch {
+	case d.refreshPlan != nil:
+		err = b.installNewerImages(ctx, v, d)
+	case d.isFromPlaybook() || d.serviceToResolve != "":
+		err = b.resolveTags(ctx, old, d)
+	default:
+		return nil // it keeps all images, as a scale does
+	}
+	if err != nil {
+		return err
+	}
+	return b.fillImageVolumes(ctx, v, old, d)
 }
 
 // settleRollouts needs to know which services get new tasks. It decides how those replace the old ones, and warns of

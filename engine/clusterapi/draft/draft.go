@@ -3,7 +3,8 @@
 // secrets and images. It changes nothing: whoever has a Draft, a handler or a loop of the leader, proposes its
 // Command. A Builder may be used concurrently; a Draft may not.
 //
-// playbook.go, amend.go and rollback.go start drafts, and complete.go lists the phases that all of them go through.
+// playbook.go, amend.go, refresh.go and rollback.go start drafts, and complete.go lists the phases that all of them go
+// through.
 //
 // Besides the terms of engine/DESIGN.md, the code uses these:
 //   - The current release is the one that a stack runs or is being updated to, and the stable one is the last that
@@ -49,10 +50,11 @@ type Draft struct {
 	// Whoever starts the draft says what kind it is.
 	isPlan           bool               // it is never committed, so its builds may lack images
 	isRollback       bool               // it returns to specs that the stack had before
-	isVoid           bool               // its service is about to be removed, so it is never needed
+	isVoid           bool               // it has found nothing to change, so it is never needed
 	hasNewContent    bool               // it brings a playbook, fields or a secret's value, so limits apply
 	serviceToResolve string             // an operator's change looks up the images of at most this service
 	dataSwitch       *api.ChangeVolumes // for a rollback with --data or a rename with --replace
+	refreshPlan      *refreshPlan       // only for a refresh
 
 	// Only the draft of a playbook has these (playbook.go).
 	bundle          *api.Bundle
@@ -109,6 +111,9 @@ func (d *Draft) isFromPlaybook() bool { return d.bundle != nil }
 
 // resolvesImagesOf reports whether the draft looks up the digests and VOLUMEs of a service's images.
 func (d *Draft) resolvesImagesOf(service string) bool {
+	if d.refreshPlan != nil {
+		return slices.Contains(d.refreshPlan.services, service)
+	}
 	return d.isFromPlaybook() || service == d.serviceToResolve
 }
 

@@ -18,6 +18,8 @@ const ringSize = 4096
 type Ring struct {
 	// IsAcknowledged, if set before the first event, decides Event.Acknowledged. It must not call the ring.
 	IsAcknowledged func(*api.Event) bool
+	// View, if it is set, lets the event of a failed refresh name its backup. It is set before the first event, too.
+	View func() state.View
 
 	mu   sync.Mutex
 	all  []*api.Event  // oldest first
@@ -37,6 +39,9 @@ func (r *Ring) Add(changes []state.Change) {
 		for _, d := range c.Deltas {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
+				if r.View != nil && reportsFailedRelease(e) {
+					addRestoreAdvice(e, r.View(), c.Time)
+				}
 				if _, isProblem := d.After.(*api.Problem); isProblem {
 					e.Routine = r.wasSentAhead(e) // so that default webhooks don't get it twice
 				} else {

@@ -13,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/monitor/problem"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 	"orch/engine/volume/drain"
 )
 
@@ -120,15 +121,18 @@ func gatherStacks(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	ev.Stacks = stacks.Stacks
 	ev.FailedReleases = map[string]*api.Release{}
 	ev.HasSucceeded = map[string]bool{}
+	ev.RestoreAdvice = map[string]string{}
 	for _, s := range ev.Stacks {
-		if s.Outcome != api.OutcomeFailed {
+		hasFailed := s.Outcome == api.OutcomeFailed
+		if !hasFailed && !verdict.MayNeedRestore(s) {
 			continue
 		}
 		r, err := call(ctx, c.ListReleases, &api.ListReleasesRequest{Stack: s.Stack})
 		if err != nil && connect.CodeOf(err) != connect.CodeNotFound { // it may have been removed meanwhile
 			return err
 		}
-		if len(r.Releases) > 0 {
+		ev.RestoreAdvice[s.Stack] = verdict.RestoreAdvice(s, r.GetReleases())
+		if hasFailed && len(r.GetReleases()) > 0 {
 			ev.FailedReleases[s.Stack] = r.Releases[0] // the newest comes first
 			ev.HasSucceeded[s.Stack] = slices.ContainsFunc(r.Releases, func(r *api.Release) bool {
 				return r.Outcome == api.OutcomeSucceeded

@@ -35,6 +35,8 @@ type Evidence struct {
 	FailedReleases map[string]*api.Release
 	// HasSucceeded tells which of those stacks have an earlier release that succeeded.
 	HasSucceeded map[string]bool
+	// RestoreAdvice has the way back for the stacks whose refresh has failed and may have changed their data.
+	RestoreAdvice map[string]string
 	// RecentChecks has the results of CheckStack for the stacks that have just been updated. Only clients gather it.
 	RecentChecks map[string][]*api.ServiceProblem
 	// OldScripts has the ids of the services whose scripts the library has fixed since. Only clients gather it.

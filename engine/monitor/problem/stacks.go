@@ -3,6 +3,7 @@ package problem
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/verdict"
@@ -13,6 +14,9 @@ import (
 func (ev *Evidence) examineStack(s *api.StackStatus, add func(Finding)) {
 	if ev.awaitsReboot(s) { // this covers all services of the stack, as they may need the one that is stopped
 		add = addAsPlanned(add)
+	}
+	if restore := ev.RestoreAdvice[s.Stack]; restore != "" {
+		add = addWithRestoreAdvice(add, restore)
 	}
 	v := ev.stackVerdict(s)
 	if ev.hasReleaseFinding(s) {
@@ -35,6 +39,16 @@ func addAsPlanned(add func(Finding)) func(Finding) {
 		// What a node's outage causes is only as planned as that outage, which may be another node's.
 		if f.cause.Kind != KindNode {
 			f = f.inPlannedOutage()
+		}
+		add(f)
+	}
+}
+
+// addWithRestoreAdvice returns a function that adds the way back from a refresh to the findings about its failure.
+func addWithRestoreAdvice(add func(Finding), restore string) func(Finding) {
+	return func(f Finding) {
+		if f.Code == CodeReleaseFailed || f.Code == CodeReleaseHalted {
+			f.Advice = strings.TrimPrefix(f.Advice+"; "+restore, "; ")
 		}
 		add(f)
 	}

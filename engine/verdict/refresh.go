@@ -1,0 +1,108 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/internal/prose"
+	"orch/internal/shellwords"
+)
+
+// A new image may change its data so that the old one no longer starts. The rollback of a refresh then fails as well,
+// and only the backup from before the refresh leads back.
+
+// relapseTime is how long after a rollback a failure of the old image may still be due to the new one's data.
+const relapseTime = 10 * time.Minute
+
+// MayNeedRestore reports whether RestoreAdvice may have anything to say about a stack, and so needs its releases.
+func MayNeedRestore(s *api.StackStatus) bool {
+	isRunning := !s.Stopped && !s.Removed
+	return isRunning && s.Outcome != api.OutcomeSucceeded && OfStack(s).NeedsOperator()
+}
+
+// RestoreAdvice returns how to get a stack back to its old images and data after its newest release, a refresh with
+// backups, has failed. It returns "" for any other release, and if the rollback has worked. releases are the stack's,
+// in any order.
+func RestoreAdvice(s *api.StackStatus, releases []*api.Release) string {
+	var refresh *api.Release
+	var lastGood uint64
+	for _, r := range releases {
+		if r.Number == s.Release {
+			refresh = r
+		} else if r.Number < s.Release && r.Outcome == api.OutcomeSucceeded {
+			lastGood = max(lastGood, r.Number)
+		}
+	}
+	if len(refresh.GetRefresh().GetBackups()) == 0 || lastGood == 0 || !MayNeedRestore(s) {
+		return ""
+	}
+	var services, ids, restores []string
+	for _, backup := range refresh.Refresh.Backups {
+		writers := strandedWriters(s, refresh, backup.Volume)
+		if len(writers) == 0 {
+			continue
+		}
+		id := (&api.Backup{Id: backup.Id}).ShortID()
+		services = append(services, writers...)
+		ids = append(ids, id)
+		restores = append(restores,
+			fmt.Sprintf("`orch volume restore %s --backup %s`", shellwords.Quote(backup.Volume), id))
+	}
+	if len(restores) == 0 {
+		return ""
+	}
+	slices.Sort(services)
+	backups := "backup " + ids[0]
+	if len(ids) > 1 {
+		backups = "backups " + prose.List(ids)
+	}
+	// The stack is stopped first, because no volume is restored while a rollout waits for an operator, and because a
+	// service that is still on the new image would change the restored data again. The rollback starts the stack.
+	return fmt.Sprintf("if the old image of %s doesn't start on the data that the new one has left, return to %s from "+
+		"before the refresh, which drops what was written since: run `orch stack stop %s`, then %s, then "+
+		"`orch stack rollback %[3]s %[5]d`",
+		prose.List(slices.Compact(services)), backups, s.Stack, strings.Join(restores, ", then "), lastGood)
+}
+
+// strandedWriters returns the services that a refresh has changed, that write to a volume, and that haven't returned to
+// their old image in good health.
+func strandedWriters(s *api.StackStatus, refresh *api.Release, volume string) (names []string) {
+	folders := spec.FoldersOf(refresh.Spec)
+	writesToIt := func(d spec.Data) bool {
+		return d.Writes && spec.MayName(d.Name, strings.TrimPrefix(volume, s.Stack+"/"))
+	}
+	for _, svc := range s.Services {
+		task := spec.Find(refresh.Spec.Services, svc.Name).GetTask()
+		data := spec.DataOf(refresh.Spec, folders, svc.Name, task)
+		if slices.ContainsFunc(data, writesToIt) && isStranded(s, svc, refresh) {
+			names = append(names, svc.Name)
+		}
+	}
+	return names
+}
+
+// isStranded reports whether a refresh has left a service on its new image for want of a way back, or failing.
+func isStranded(s *api.StackStatus, svc *api.ServiceStatus, refresh *api.Release) bool {
+	rollout := svc.Rollout
+	if rollout.GetRelease() != refresh.Number || len(rollout.Journal) == 0 {
+		return false // the new image has never run
+	}
+	if rollout.Kept {
+		return true // the old image was tried, and has failed
+	}
+	v := OfService(s, svc)
+	isFaultElsewhere := v.Health.Cause.GetNode() != "" || v.Health.Cause.GetDependency() != ""
+	if v.IsHealthy() || isFaultElsewhere {
+		return false
+	}
+	if rollout.Outcome != api.OutcomeRolledBack {
+		return true
+	}
+	// The old image has started again. A failure that only begins much later has another cause.
+	since := v.Health.Since
+	return since != nil && since.AsTime().Before(rollout.EndedAt.AsTime().Add(relapseTime))
+}
