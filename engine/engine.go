@@ -20,6 +20,7 @@ import (
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/dispatch"
 	"orch/engine/image"
+	"orch/engine/image/refresh/refreshloop"
 	"orch/engine/image/tagcheck/tagloop"
 	"orch/engine/membership"
 	"orch/engine/membership/datadir"
@@ -75,6 +76,7 @@ type Engine struct {
 	reviews    *reviewloop.Loop
 	tagChecks  *tagloop.Loop
 	examiner   *examiner.Loop
+	refreshes  *refreshloop.Loop
 	timings    metrics.Timings
 	serving    atomic.Bool // it leads and is ready to serve
 	ready      chan struct{}

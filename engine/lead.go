@@ -13,6 +13,7 @@ import (
 	"orch/engine/certs/acme"
 	"orch/engine/certs/dns01"
 	"orch/engine/certs/issuer"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/control"
 	"orch/engine/control/console"
 	"orch/engine/control/loop"
@@ -24,6 +25,7 @@ import (
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/image/keep"
 	"orch/engine/image/prefetch"
+	"orch/engine/image/refresh/refreshloop"
 	"orch/engine/monitor/alert"
 	"orch/engine/monitor/webhook"
 	"orch/engine/security/cilogin"
@@ -107,6 +109,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the checks of tags", Run: e.tagChecks.Run},
 		{Name: "the backups' loop", Run: e.scheduleBackups},
 		{Name: "the backups of the cluster's state", Run: e.stateBackups().Run},
+		{Name: "the automatic refreshes", Run: e.refreshes.Run},
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),
 		loop.Steps("the upgrade to grants", grants.Upgrade{Key: e.key}.Next, &api.Cluster{}),
@@ -157,6 +160,16 @@ func (e *Engine) newAutoscaler() *scaleloop.Loop {
 		Store: e.store, Ask: e.dispatcher.Ask, Probe: e.newProber().Value, Logger: e.cfg.Logger,
 		Policies:        cmp.Or(e.cfg.Policies, e.cfg.Strategy),
 		SuspectPolicies: cmp.Or(e.cfg.SuspectPolicies, e.cfg.Strategy),
+	}
+}
+
+func (e *Engine) newRefresher() *refreshloop.Loop {
+	drafts := &draft.Builder{
+		View: e.store.View, Key: e.key, Nodes: e.dispatcher, Watch: func() draft.Watcher { return e.store.Watch() },
+	}
+	return &refreshloop.Loop{
+		Store: e.store, Draft: drafts.Refresh, Logger: e.cfg.Logger,
+		IsClockTrusted: func(now time.Time) bool { return e.Member.Clock.Advance(now).Leap == 0 },
 	}
 }
 

@@ -142,6 +142,7 @@ func (e *Engine) assemble() {
 	e.reviews = &reviewloop.Loop{Store: e.store, Requests: e.dispatcher.Requests, Logger: e.cfg.Logger}
 	e.tagChecks = &tagloop.Loop{Store: e.store, Ask: e.dispatcher.Ask, Key: e.key, Logger: e.cfg.Logger}
 	e.scaling = e.newAutoscaler()
+	e.refreshes = e.newRefresher()
 	e.images = e.openImages(e.dispatcher)
 	e.Member = &membership.Member{
 		ID: e.id, Address: e.address, Version: e.cfg.Version, Opened: time.Now(), Folder: e.cfg.Folder,

@@ -34,7 +34,8 @@ func (w *World) runLoops() (worked bool, err error) {
 			}
 		}
 	}
-	return worked, nil
+	refreshed, err := w.runRefreshLoops()
+	return worked || refreshed, err
 }
 
 func isStale(err error) bool {

@@ -57,6 +57,8 @@ type Play struct {
 	Drain   []string
 	MaxStop time.Duration
 	Data    map[string]Data // as in World
+	// Pushes are the new images that appear in the registry. They need PinTags, and Watch to last until their refresh.
+	Pushes []Push
 	// KillMove reports whether the leader is killed once a move, from 0, has entered a step.
 	KillMove func(move int, step string) bool
 }

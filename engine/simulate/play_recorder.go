@@ -21,6 +21,9 @@ type recorder struct {
 	result      *Played
 	expected    map[string]*expectedReplicas // by name of the service
 	lastEntryAt time.Time
+	// beforeRefresh is the state after the last entry before the first automatic refresh, which replaces the rollouts of
+	// the played release.
+	beforeRefresh state.View
 }
 
 // expectedReplicas is the range of the counts that both releases and autoscale have asked for.
@@ -38,8 +41,9 @@ func (e *expectedReplicas) include(n int) {
 
 func newRecorder(p *Play, w *World) *recorder {
 	r := &recorder{
-		play: p, world: w, lastEntryAt: w.Now, expected: map[string]*expectedReplicas{},
-		result: &Played{started: w.Now, Services: map[string]*ServicePlayed{}},
+		play: p, world: w, lastEntryAt: w.Now, beforeRefresh: w.State.View(),
+		expected: map[string]*expectedReplicas{},
+		result:   &Played{started: w.Now, Services: map[string]*ServicePlayed{}},
 	}
 	for _, s := range []*api.StackSpec{p.Before.Spec, p.After.Spec} {
 		for _, svc := range s.Services {
@@ -76,6 +80,7 @@ func (r *recorder) note(v state.View, deltas []state.Delta) {
 	changedServices := map[string]bool{}
 	for _, d := range deltas {
 		r.addNotifications(v, d)
+		r.noteRefresh(d)
 		if text := r.world.Describe(d); text != "" {
 			r.result.Events = append(r.result.Events, strings.Split(text, "\n")...)
 		}
@@ -87,6 +92,9 @@ func (r *recorder) note(v state.View, deltas []state.Delta) {
 				changedServices[row.ServiceId] = true
 			}
 		}
+	}
+	if len(r.result.Refreshes) == 0 {
+		r.beforeRefresh = v
 	}
 	for id := range changedServices {
 		svc := v.Service(id)

@@ -32,6 +32,7 @@ type playRun struct {
 	killedAt          map[rolloutOp]bool      // the ops at which Play.Kill has killed the leader
 	alerts            map[string]*alert.Watch // by "SERVICE:ALERT"
 	requests          operatorRequests
+	pushesMade        int       // of Play.Pushes
 	watchUntil        time.Time // the end of the last phase; zero until that has begun
 	// mustSettleAgain is set by a signal, a lost node or a new leader, so that the clock waits for the reaction.
 	mustSettleAgain bool
@@ -46,9 +47,9 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 	if err := r.startRelease(ctx); err != nil {
 		return nil, err
 	}
-	// A release that uses up maxTurns is reported as under way. Autoscale may need any number of turns, but watchUntil
-	// ends them.
-	for turn := 0; turn < maxTurns || r.isWatchingAutoscale(); turn++ {
+	// A release that uses up maxTurns is reported as under way. Autoscale and refreshes may need any number of turns,
+	// but watchUntil ends them.
+	for turn := 0; turn < maxTurns || r.isWatchingAutoscale() || r.isWatchingPushes(); turn++ {
 		done, err := r.takeTurn(ctx)
 		if err != nil {
 			return nil, err
@@ -58,6 +59,7 @@ func (p *Play) Run(ctx context.Context, steady *World) (*Played, error) {
 		}
 	}
 	played := r.recorder.finish(r.release)
+	r.explainOutdated(played)
 	for _, s := range r.scalers {
 		played.Services[s.name].Scaled = &s.result
 	}
@@ -89,6 +91,9 @@ func (r *playRun) startRelease(ctx context.Context) error {
 		return fmt.Errorf("the release is refused: %w", err)
 	}
 	r.release = result.Release // a kill comes after the entry, so the result is valid then, too
+	if err := r.openRegistry(); err != nil {
+		return err
+	}
 
 	// The release may have renamed volumes, and the world knows them by the ids under which they are stored.
 	r.world.Data = map[string]Data{}
@@ -149,14 +154,16 @@ func (r *playRun) takeTurn(ctx context.Context) (done bool, err error) {
 	return r.passTime(ctx, span.Earlier(next, nextAlert))
 }
 
-// causeOutsideEvents takes the nodes down and sends the signals that are due. nextDue is zero if none is scheduled.
+// causeOutsideEvents takes the nodes down, pushes the images and sends the signals that are due. nextDue is zero if
+// none is scheduled.
 func (r *playRun) causeOutsideEvents() (nextDue time.Time, err error) {
 	nextNodeDown, err := r.takeNodesDown()
 	if err != nil {
 		return time.Time{}, err
 	}
+	nextPush := r.pushImages()
 	nextSignal, err := r.sendSignals()
-	return span.Earlier(nextNodeDown, nextSignal), err
+	return span.Earlier(span.Earlier(nextNodeDown, nextPush), nextSignal), err
 }
 
 // isOperatorsTurn reports whether the run is in its second phase. next is the time of the next event, or zero.

@@ -26,6 +26,7 @@ type Played struct {
 	Notifications   []Notification
 	Services        map[string]*ServicePlayed
 	Moves           []*PlayedMove
+	Refreshes       []*PlayedRefresh
 	Volumes         map[string][]string // names of the nodes that have each volume or folder at the end, sorted
 
 	started time.Time
@@ -43,6 +44,7 @@ type ServicePlayed struct {
 	Surge           int // highest number of tasks beside the slots
 	Tasks           []PlayedTask
 	Alerts          []*api.Alert // that are raised at the end
+	NotRefreshed    string       // why its image is outdated at the end, and no refresh is expected
 	Scaled          *Scaled      // from the start of the release; nil: the Play hasn't run autoscale for it
 }
 
@@ -72,7 +74,7 @@ func (p *Played) Started() time.Time { return p.started }
 // finish completes the result once the Play has ended. number identifies its release.
 func (r *recorder) finish(number uint64) *Played {
 	p := r.result
-	v := r.world.State.View()
+	v := r.beforeRefresh
 	rel := v.Release(r.play.After.Spec.Name, number)
 	p.Outcome, p.Reason = rel.GetOutcome(), phrase.Reason(rel)
 	p.Took = r.lastEntryAt.Sub(p.started)
@@ -92,7 +94,7 @@ func (r *recorder) finish(number uint64) *Played {
 	if p.Outcome == "" {
 		p.Outcome, p.Reason = "under_way", r.world.whyUnfinished(rel)
 	}
-	p.Volumes = nodesByVolume(v, r.play.After.Spec.Name)
+	p.Volumes = nodesByVolume(r.world.State.View(), r.play.After.Spec.Name)
 	return p
 }
 
@@ -109,8 +111,9 @@ func (r *recorder) finishService(v state.View, rel *api.Release, name string, ol
 		// The first op is "begin", which records where the slots were.
 		s.Ops = append(s.Ops, r.result.playedOp(v, ro.Journal[0].Places, op))
 	}
-	if svc != nil {
-		s.Tasks = liveTasks(v, svc, old)
+	atEnd := r.world.State.View()
+	if svc := atEnd.Service(svc.GetId()); svc != nil {
+		s.Tasks = liveTasks(atEnd, svc, old)
 		s.Alerts = svc.Alerts
 	}
 }
@@ -216,6 +219,9 @@ func (p *Played) Ending() string {
 	for _, m := range p.Moves {
 		fmt.Fprintf(&out, "move of %s: %s after %s\n",
 			strings.Join(m.Volumes, ", "), m.Outcome, strings.Join(m.Steps, ", "))
+	}
+	for _, r := range p.Refreshes {
+		fmt.Fprintf(&out, "refresh of %s: %s\n", strings.Join(r.Services, ", "), r.Outcome)
 	}
 	return out.String()
 }

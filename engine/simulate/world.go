@@ -13,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control"
 	"orch/engine/control/rollout"
+	"orch/engine/image/refresh"
 	"orch/engine/state"
 	"orch/engine/volume"
 )
@@ -31,6 +32,8 @@ type World struct {
 	Expires bool
 	// Loops has further loops of the leader, which plans and playbooks' tests don't need.
 	Loops []func(state.View, time.Time) ([]*api.Command, time.Time)
+	// DraftRefresh returns the release of an automatic refresh; nil: it only replaces the images in the stack's spec.
+	DraftRefresh func(*refresh.Step) (*api.Command, error)
 	// Planned is called with each pass before its changes are applied.
 	Planned func(control.Pass)
 	// Proposed is called with each command before it is applied.
@@ -64,6 +67,9 @@ type World struct {
 	agents  map[string]*agent // by node id
 	disks   map[string]*disk  // by node name
 	targets targets
+
+	registry  registry  // see registry.go
+	refreshes refreshes // see refresh.go
 
 	removedNodes  map[string]bool // by id; the cluster forgets them after a while
 	hasHadVolumes bool            // the state has had a row of a volume
@@ -139,6 +145,7 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 	w.dropAgents(r.Deltas)
 	w.giveTurns(r.Deltas)
 	w.noteBackups(r.Deltas)
+	w.refreshes.note(r.Deltas)
 	if w.Committed != nil {
 		return r, w.Committed(w.State.View(), r.Deltas)
 	}
@@ -165,6 +172,7 @@ func (w *World) KillLeader() error {
 		}
 	}
 	w.targets.forgetLeader()
+	w.refreshes = refreshes{}
 	w.State = state.New()
 	return w.State.Restore(&snapshot)
 }

@@ -51,6 +51,7 @@ func Programs(s *api.StackSpec) *api.StackSpec {
 		for _, side := range svc.Task.GetSidecars() {
 			all.Services = append(all.Services, &api.ServiceSpec{
 				Name: svc.Name + "/" + side.Name, Task: side.Task, Placement: svc.Placement,
+				Refresh: svc.Refresh, Job: svc.Job,
 			})
 		}
 	}

@@ -203,6 +203,14 @@ var may = map[string][]string{
 		"engine/image/tagcheck", "engine/security/registry", "engine/security/seal",
 	},
 
+	"engine/image/refresh": {
+		"engine/api", "engine/backup", "engine/image/tags", "engine/spec", "engine/spec/hours", "engine/state",
+		"engine/verdict",
+	},
+	"engine/image/refresh/refreshloop": {
+		"engine/api", "engine/clusterapi/draft", "engine/control/loop", "engine/image/refresh", "engine/state",
+	},
+
 	"engine/backup/cluster": {
 		"engine/api", "engine/api/repository", "engine/backup/target", "engine/control/loop", "engine/image/layerfile",
 		"engine/membership/datadir", "engine/security/seal", "engine/state", "engine/store/backup", "internal/restic",
@@ -258,7 +266,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/schedule",
 		"engine/control", "engine/control/status", "engine/monitor/alert", "engine/monitor/event",
 		"engine/monitor/webhook", "engine/volume", "engine/volume/operation", "engine/api/volumeorders",
-		"engine/control/release", "engine/backup",
+		"engine/control/release", "engine/backup", "engine/image/refresh", "engine/image/tagcheck", "engine/image/tags",
 	},
 	"engine/simulate/simtest": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
@@ -512,6 +520,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/control/entries.go":    nil,
 	"engine/volume/operation":      nil,
 	"engine/backup":                nil,
+	"engine/image/refresh":         nil,
 	"engine/image/keep":            nil,
 	"engine/image/tags":            nil,
 	"engine/image/tagcheck":        nil,

@@ -90,6 +90,10 @@ With watch, it is required for a service that has requests and a scaling policy.
 			doc: `What the probes of a service's scaling policy measure: {"worker": 500}, or over time as in requests.
 While a value is None, the probe fails. The key "SERVICE:TEXT" applies to the probes whose URL,
 query or command contains that text.`},
+		{name: "pushes", text: "{}",
+			doc: `New images under the tag of a service, by the time after the start of the release:
+{"web": {"1h": "good", "7d": "bad"}}. The tasks of a bad one exit with code 1 before they are ready.
+Tags are checked every six hours, and refresh() decides what is installed. It needs watch.`},
 	},
 	doc: `Simulates a release on a cluster that runs an older release.
 It uses the engine's own code with a simulated clock: a rollout of minutes takes milliseconds.
@@ -117,6 +121,9 @@ The result has
   .moves              the moves in their order: .volumes (all that moved together), .source, .target, .steps,
                       .outcome (succeeded, failed or refused), .reason, and .stopped, in seconds
   .volumes            the nodes that have each volume or folder at the end: {"data": ["n2"]}
+  .refreshes          with pushes, the automatic refreshes in their order: .at (in seconds), .services,
+                      .outcome (as in .release), and .backups, the volumes that were backed up first
+  .not_refreshed(SERVICE)      why no refresh is expected although its image is outdated at the end, or ""
   .notifications      what notify() would send: .to, .type, .text, .at
   .events             what an operator would have seen, as text
   .duration           of the release, in seconds`,
@@ -256,7 +263,8 @@ func (t *tester) play(c *call) (*simulate.Play, error) {
 	s := &scenario{call: c, play: play}
 	// readTraffic comes first, because readFates and readCapacity check which services have requests.
 	return play, errors.Join(
-		s.readTraffic(t.ctx), s.readFates(), s.readProbes(), s.readMoves(), s.readCapacity(), s.readValues())
+		s.readTraffic(t.ctx), s.readFates(), s.readProbes(), s.readMoves(), s.readCapacity(), s.readValues(),
+		s.readPushes())
 }
 
 // others returns the other stacks that a call names, in its order.

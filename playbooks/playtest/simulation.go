@@ -22,6 +22,7 @@ func simulationValue(p *simulate.Played) starlark.Value {
 		"events":        builtins.ListOf(p.Events, releasedText),
 		"notifications": notificationsValue(p.Notifications),
 		"moves":         movesValue(p.Moves),
+		"refreshes":     refreshesValue(p.Refreshes),
 		"volumes":       builtins.DictOf(p.Volumes, builtins.StringList),
 	}
 	addMethod := func(name string, more []param, do func(*call, *simulate.ServicePlayed) (starlark.Value, error)) {
@@ -50,6 +51,9 @@ func simulationValue(p *simulate.Played) starlark.Value {
 	})
 	addGetter("max_unavailable", func(s *simulate.ServicePlayed) starlark.Value {
 		return starlark.MakeInt(s.Unavailable)
+	})
+	addGetter("not_refreshed", func(s *simulate.ServicePlayed) starlark.Value {
+		return starlark.String(s.NotRefreshed)
 	})
 	addGetter("max_surge", func(s *simulate.ServicePlayed) starlark.Value { return starlark.MakeInt(s.Surge) })
 	addMethod("running", []param{{name: "version", text: "None", position: true}}, running)

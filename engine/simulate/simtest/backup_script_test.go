@@ -80,7 +80,7 @@ func (s *session) backupCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		defer s.out.Reset()
 		return s.Advance(duration(t, arg(0)))
 	default:
-		t.Fatalf("%s: unknown command %s", d.Pos, d.Cmd)
+		return s.refreshCommand(t, d, arg)
 	}
 	return nil
 }

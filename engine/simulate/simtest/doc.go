@@ -234,6 +234,12 @@
 //	    snapshot_beside_a_rollback TestSnapshotsSurviveAnyFault TestNoVersionRunsOnTheOthersData
 //	a stack with a ttl is removed with its own volumes; no other stack ever gets a ttl:
 //	    ttl_expires ttl_never_added
+//	automatic refreshes install an image once it is old enough, in a window, for the whole stack:
+//	    refresh_waits_for_age_and_window refresh_platforms refresh_moves_a_tag_as_a_whole refresh_needs_working_checks
+//	    refresh_one_stack_at_a_time refresh_wakes_a_sleeping_service TestRefreshesOverTime
+//	they repeat no image, leave stacks in trouble alone, and back up first:
+//	    refresh_never_repeats_a_bad_image refresh_keeps_a_rollback refresh_skips_stacks_in_trouble
+//	    refresh_backs_up_first refresh_with_slow_backups
 //	what is kept:
 //	    releases_kept tasks_kept
 package simtest

@@ -56,6 +56,7 @@ func transcripts(t *testing.T, root string, strategy rollout.Strategy, changesLe
 			}
 			for _, d := range deltas {
 				s.describeScale(d)
+				s.describeRefresh(d)
 				if text := s.Describe(d); text != "" {
 					s.out.WriteString(text + "\n")
 				}
@@ -99,13 +100,14 @@ type session struct {
 	asked    map[string]*api.Sample
 	spec     *api.StackSpec
 	others   map[string]*api.StackSpec // other stacks, by name
+	images   []string                  // the names that stand for digests
 	out      strings.Builder
 }
 
 var own = regexp.MustCompile(`\bapp/`)
 
 // text returns the output, without the stack's name in ids.
-func (s *session) text() string { return own.ReplaceAllString(s.out.String(), "") }
+func (s *session) text() string { return s.nameImages(own.ReplaceAllString(s.out.String(), "")) }
 
 // invariants checks what has to hold after every entry.
 func (s *session) invariants(v state.View) error {

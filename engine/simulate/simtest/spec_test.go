@@ -159,7 +159,11 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 	case "starting-deadline":
 		svc.Job.StartingDeadline = d()
 	case "image":
-		svc.Task.Image = v
+		svc.Task.Image = s.image(v)
+	case "refresh": // HOURS, MIN_AGE
+		svc.Refresh = &api.RefreshPolicy{Hours: a.Vals[0], MinAge: durationpb.New(duration(t, a.Vals[1]))}
+	case "sidecar-image": // after sidecar
+		svc.Task.Sidecars[0].Task.Image = s.image(v)
 	case "reloaded": // a secret, as below
 		setSecret(stack, svc, v)
 		svc.Task.Secrets[0].OnChange = "SIGHUP"

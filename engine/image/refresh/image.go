@@ -1,0 +1,85 @@
+package refresh
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/image/tags"
+	"orch/engine/state"
+	"orch/internal/prose"
+	"orch/internal/span"
+)
+
+// candidates are the newer images that a stack may get once they are old enough, oldest first.
+type candidates []*api.TagImage
+
+// findCandidates returns at least one candidate among the newer images of a use, or why there is none.
+func findCandidates(
+	v state.View, u tags.Use, row *api.Tag, newer []*api.TagImage, platforms []string,
+) (candidates, error) {
+	if row.Failure != nil {
+		return nil, errors.New("the checks of the tag are failing, so the newer image may have been withdrawn; " +
+			"refreshes continue once a check succeeds")
+	}
+	untried := afterLastTried(v, u, row, newer, platforms)
+	if len(untried) == 0 {
+		return nil, fmt.Errorf("the stack has had the newer image, which has failed or was rolled back; wait for the "+
+			"next one, or try it again with `orch stack refresh %s`", u.Stack)
+	}
+	// There are newer images, so the row has the running one.
+	running := row.Images[slices.IndexFunc(row.Images, func(i *api.TagImage) bool { return i.Digest == u.Digest })]
+	var all candidates
+	for _, image := range untried {
+		if len(tags.Lacking(image, running, platforms)) == 0 {
+			all = append(all, image)
+		}
+	}
+	if len(all) == 0 {
+		lacking := tags.Lacking(untried[len(untried)-1], running, platforms)
+		return nil, fmt.Errorf("the newest image isn't available for %s; the refresh waits until it is",
+			prose.List(lacking))
+	}
+	return all, nil
+}
+
+// afterLastTried returns those of the newer images that came after all that the stack has had. An index that only
+// differs on other platforms is the same image, and would fail in the same way.
+func afterLastTried(v state.View, u tags.Use, row *api.Tag, newer []*api.TagImage, platforms []string) []*api.TagImage {
+	var tried []*api.TagImage
+	for _, image := range row.Images {
+		if tags.HasHad(v, u.Stack, u.Tag, image.Digest) {
+			tried = append(tried, image)
+		}
+	}
+	var untried []*api.TagImage
+	for _, image := range row.Images {
+		if slices.ContainsFunc(tried, func(t *api.TagImage) bool { return tags.IsSame(t, image, platforms) }) {
+			untried = nil
+		} else if slices.Contains(newer, image) {
+			untried = append(untried, image)
+		}
+	}
+	return untried
+}
+
+// firstOldEnoughAt returns when the first of the candidates reaches an age.
+func (all candidates) firstOldEnoughAt(minAge time.Duration) (at time.Time) {
+	for _, image := range all {
+		at = span.Earlier(at, image.SeenAt.AsTime().Add(minAge))
+	}
+	return at
+}
+
+// newestOldEnough returns the newest candidate that has reached an age, or nil. The age counts from the first sight,
+// because an image's own date can lie.
+func (all candidates) newestOldEnough(minAge time.Duration, now time.Time) *api.TagImage {
+	for _, image := range slices.Backward(all) {
+		if now.Sub(image.SeenAt.AsTime()) >= minAge {
+			return image
+		}
+	}
+	return nil
+}

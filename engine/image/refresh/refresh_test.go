@@ -1,0 +1,140 @@
+package refresh_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/image/refresh"
+	"orch/engine/image/tags"
+	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
+)
+
+// The transcripts engine/simulate/simtest/testdata/refresh_*.txt show most rules. These tests have the rest.
+
+// outdated returns a world in which the stack app has a newer image, and an open window. edit changes the stack first.
+func outdated(t *testing.T, edit func(*api.StackSpec, *api.ServiceSpec)) *simulate.World {
+	w := simtest.New()
+	w.JobsEnd = true
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	web := &api.ServiceSpec{
+		Name: "web", Mode: api.ModeReplicated, Replicas: 1, Refresh: &api.RefreshPolicy{Hours: "12:00-14:00"},
+		Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "web:1@" + simulate.Digest("old")},
+	}
+	stack := &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web}}
+	edit(stack, web)
+	_, err := w.Apply(stack, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Hour))
+	row := &api.Tag{Id: tags.RowID(w.State.View(), tags.Use{Tag: "web:1"}), Images: []*api.TagImage{
+		{Digest: simulate.Digest("old")}, {Digest: simulate.Digest("new"), SeenAt: timestamppb.New(w.Now)},
+	}}
+	_, err = w.Propose(&api.Command{Kind: &api.Command_ChangeTags{ChangeTags: &api.ChangeTags{Put: []*api.Tag{row}}}})
+	require.NoError(t, err)
+	return w
+}
+
+// requireOutlook checks that Next and Outlook agree. An empty reason means that the refresh is due.
+func requireOutlook(t *testing.T, w *simulate.World, reason string) {
+	t.Helper()
+	v := w.State.View()
+	step, _ := refresh.Next(v, w.Now, nil)
+	at, whyNot := refresh.Outlook(v, tags.Uses(v, "app")[0], w.Now)
+	if reason == "" {
+		require.Empty(t, whyNot)
+		require.Equal(t, w.Now, at)
+		require.Equal(t, []string{"web:1@" + simulate.Digest("new")}, step.Images)
+		require.Nil(t, step.Backups)
+		return
+	}
+	require.Contains(t, whyNot, reason)
+	require.Zero(t, at)
+	require.Nil(t, step)
+}
+
+func TestClustersThatRefreshNothing(t *testing.T) {
+	for reason, set := range map[string]*api.SetCluster{
+		"rehearsal":  {Lineage: &api.Lineage{Rehearsal: true}},
+		"turned off": {TagCheckInterval: simulate.Duration(0)},
+	} {
+		w := outdated(t, func(*api.StackSpec, *api.ServiceSpec) {})
+		_, err := w.Propose(&api.Command{Kind: &api.Command_SetCluster{SetCluster: set}})
+		require.NoError(t, err)
+		requireOutlook(t, w, reason)
+	}
+}
+
+func TestMounts(t *testing.T) {
+	volume := func() *api.Mount { return &api.Mount{Type: api.MountVolume, Source: "data"} }
+	nfs := map[string]string{"type": "nfs", "o": "addr=10.0.0.1", "device": ":/data"}
+	for name, c := range map[string]struct {
+		mount  *api.Mount
+		volume *api.VolumeSpec
+		reason string
+	}{
+		"tmpfs":     {mount: &api.Mount{Type: api.MountTmpfs}},
+		"socket":    {mount: &api.Mount{Type: api.MountBind, Source: "/srv/app.sock"}},
+		"device":    {mount: &api.Mount{Type: api.MountBind, Source: "/dev/ttyUSB0"}},
+		"read-only": {&api.Mount{Type: api.MountVolume, Source: "data", ReadOnly: true}, &api.VolumeSpec{}, ""},
+		"shared folder": {
+			mount: &api.Mount{Type: api.MountBind, Source: "/srv/data", Shared: true}, reason: "host folder /srv/data",
+		},
+		"no backup":      {volume(), &api.VolumeSpec{}, `volume "data" has no backups`},
+		"network volume": {volume(), &api.VolumeSpec{Options: nfs}, "back it up yourself"},
+		"image's VOLUME": {
+			&api.Mount{Type: api.MountVolume, Source: "data", FromImage: true}, &api.VolumeSpec{}, "VOLUME /data",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			requireOutlook(t, outdated(t, func(stack *api.StackSpec, web *api.ServiceSpec) {
+				c.mount.Target = "/data"
+				web.Task.Mounts = []*api.Mount{c.mount}
+				if c.volume != nil {
+					c.volume.Name = "data"
+					stack.Volumes = []*api.VolumeSpec{c.volume}
+				}
+			}), c.reason)
+		})
+	}
+}
+
+func TestWhoNeedsAPolicy(t *testing.T) {
+	for name, c := range map[string]struct {
+		mode   string
+		policy *api.RefreshPolicy
+		reason string
+	}{
+		"a job's sidecar follows":            {mode: api.ModeJob},
+		"a sidecar has its service's policy": {api.ModeReplicated, &api.RefreshPolicy{Hours: "13:00-15:00"}, ""},
+		"a sidecar's service needs a policy": {api.ModeReplicated, nil, "set it for other too"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := outdated(t, func(stack *api.StackSpec, web *api.ServiceSpec) {
+				side := &api.Sidecar{Name: "side", Start: "before", Restart: "alone", Task: web.Task}
+				other := &api.ServiceSpec{Name: "other", Mode: c.mode, Replicas: 1, Refresh: c.policy}
+				other.Task = &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "x:1", Sidecars: []*api.Sidecar{side}}
+				if c.mode == api.ModeJob {
+					other.Job = &api.JobPolicy{Completions: 1, Parallelism: 1}
+				}
+				stack.Services = append(stack.Services, other)
+			})
+			requireOutlook(t, w, c.reason)
+			require.Equal(t, c.reason == "", refresh.IsAutomatic(tags.Uses(w.State.View(), "app")[0]))
+		})
+	}
+}
+
+func TestNoPolicyHasNoOutlook(t *testing.T) {
+	w := outdated(t, func(_ *api.StackSpec, web *api.ServiceSpec) { web.Refresh = nil })
+	v := w.State.View()
+	at, whyNot := refresh.Outlook(v, tags.Uses(v, "app")[0], w.Now)
+	require.Zero(t, at)
+	require.Empty(t, whyNot)
+	step, wake := refresh.Next(v, w.Now, nil)
+	require.Nil(t, step)
+	require.Zero(t, wake)
+}
