@@ -75,7 +75,7 @@ func (e *Engine) operatorsAPI(exporter *metrics.Exporter) *clusterapi.Server {
 		Logger:     e.cfg.Logger,
 		Followed:   e.dispatcher.Followed,
 		Review:     e.reviews.Check,
-		Standings:  e.tagChecks.Standings,
+		Standings:  e.imageStandings,
 		Scaling:    e.scaling.Describe,
 		NoteTunnel: e.scaling.NoteTunnel,
 		Spans:      e.dispatcher.Spans,

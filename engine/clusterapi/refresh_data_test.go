@@ -30,7 +30,7 @@ func (d *refreshDesk) withBackups() {
 	require.NoError(d, d.world.AddTarget("off", 0))
 	d.withData(&api.BackupSpec{
 		Target: "off", Service: "db", Every: durationpb.New(24 * time.Hour), Consistency: api.ConsistencyLive,
-		MaxPause: durationpb.New(time.Minute), Timeout: durationpb.New(time.Hour), Keep: &api.BackupKeep{Last: 5},
+		MaxPause: durationpb.New(time.Minute), Timeout: durationpb.New(time.Hour), Keep: &api.BackupKeep{Daily: 5},
 	})
 }
 

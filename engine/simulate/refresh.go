@@ -110,3 +110,11 @@ func (w *World) replaceImages(step *refresh.Step) (*api.Command, error) {
 func (w *World) RefreshRefusal(stack string) string {
 	return w.refreshes.refused.Why(w.State.View(), stack)
 }
+
+// Standings says whether the images of a stack are up to date, as the leader would.
+func (w *World) Standings(stack string) []*api.ImageStanding {
+	v := w.State.View()
+	standings := w.refreshes.checks.Standings(v, stack)
+	refresh.AddOutlooks(v, stack, standings, w.refreshes.refused, w.Now)
+	return standings
+}

@@ -37,13 +37,18 @@ auth: {htpasswd: {realm: test, path: %s/htpasswd}}
 	server := e2e.On(w.T, first, "docker-registry", "serve", settings)
 	e2e.Must(w.T, server.Start())
 	go func() { _ = server.Wait() }() // ends with the host
+	w.allowPlainRegistry(r.host)
+	return r
+}
+
+// allowPlainRegistry lets the Docker of all hosts use a registry without TLS.
+func (w *world) allowPlainRegistry(address string) {
 	for _, h := range w.Hosts {
 		e2e.Must(w.T, os.MkdirAll(h.Path("/etc/docker"), 0o755))
 		e2e.Must(w.T, os.WriteFile(h.Path("/etc/docker/daemon.json"),
-			fmt.Appendf(nil, `{"insecure-registries": [%q]}`, r.host), 0o644))
+			fmt.Appendf(nil, `{"insecure-registries": [%q]}`, address), 0o644))
 		e2e.Must(w.T, h.RestartDocker(w.Context()))
 	}
-	return r
 }
 
 // setPassword changes the password in the registry, which rereads its file, and in the operator's configuration.

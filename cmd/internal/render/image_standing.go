@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/verdict"
 	"orch/internal/span"
 )
-
-// oldImageAge is the age from which an image without a successor is remarked on: six months.
-const oldImageAge = 183 * span.Day
 
 // ImageState returns the state of an image for a table.
 func ImageState(s *api.ImageStanding) string {
@@ -29,8 +27,7 @@ func ImageRemark(s *api.ImageStanding, now time.Time) string {
 		sentences = append(sentences, strings.ToUpper(s.Reason[:1])+s.Reason[1:])
 	}
 	if s.RefreshAt != nil {
-		at := span.Later(s.RefreshAt.AsTime(), now).Local().Format("2006-01-02 15:04")
-		sentences = append(sentences, "An automatic refresh is expected at "+at)
+		sentences = append(sentences, remarkOnRefresh(s.RefreshAt.AsTime(), now))
 	}
 	if s.FailingSince != nil {
 		sentences = append(sentences, "Its checks have been failing for "+span.Coarse(now.Sub(s.FailingSince.AsTime())))
@@ -44,20 +41,24 @@ func ImageRemark(s *api.ImageStanding, now time.Time) string {
 	return strings.Join(sentences, " ")
 }
 
+func remarkOnRefresh(at, now time.Time) string {
+	if !at.After(now) {
+		return "An automatic refresh is due, and begins after its backups and the refreshes of other stacks"
+	}
+	return "An automatic refresh is expected at " + at.Local().Format("2006-01-02 15:04 MST")
+}
+
 // remarkOnAge says what to do about an old image that no refresh would replace, or returns "".
 func remarkOnAge(s *api.ImageStanding, now time.Time) string {
-	if s.CreatedAt == nil || now.Sub(s.CreatedAt.AsTime()) < oldImageAge {
+	if !verdict.IsOldImage(s, now) {
 		return ""
 	}
 	if s.State == api.ImageBuilt {
-		return "It was built more than six months ago, so it may lack patches: " +
-			"`orch deploy --refresh SERVICE` builds it on the newest base image"
+		service, _, _ := strings.Cut(s.Services[0], "/") // --refresh takes the service of a sidecar
+		return "It was built more than six months ago, so it may lack patches: deploy its playbook with --refresh " +
+			service + " to build it on a newer base"
 	}
-	// A current image has a reason if its tag has moved on without its platform.
-	if s.State == api.ImageCurrent && s.Reason == "" {
-		return "It is more than six months old and its tag has no newer image: check whether the tag is still maintained"
-	}
-	return ""
+	return "It is more than six months old and its tag has no newer image: check whether the tag is still maintained"
 }
 
 // RefreshAdvice returns a line for each stack that has an outdated image. all is sorted by stack.

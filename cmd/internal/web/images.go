@@ -25,25 +25,33 @@ const imagesEvery = 20 * time.Second
 const imagesSilent = "Their images are not included. A node can't respond while it or its Docker is down, or if it " +
 	"runs an older orch."
 
-// images returns the page of the images that orch has built or pulled, or with ?prune, the plan to remove unused ones.
+// images returns the page of the images that services run and that orch has built or pulled, or with ?prune, the plan
+// to remove unused ones.
 func (s *session) images(q url.Values) content {
 	if q.Has("prune") {
 		return s.prunePlan(q)
 	}
 	var listed polled[api.ListImagesResponse]
 	list := clients.Bind(s.client.ListImages, &api.ListImagesRequest{})
+	var standings recent[api.ListImageStandingsResponse]
+	listStandings := clients.Bind(s.client.ListImageStandings, &api.ListImageStandingsRequest{})
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		standings.refresh(ctx, "", standingsEvery, listStandings)
+		inUse := failedPart("images in use", standings.err)
+		if standings.err == nil {
+			inUse = standingsTable(cs, standings.response.Images, q)
+		}
 		r, err := listed.get(ctx, imagesEvery, firstWait, list)
 		head := heading{Title: "Images"}
 		if r == nil {
-			return pageOf(head.element(), pendingPart("images", err)), nil
+			return pageOf(head.element(), inUse, pendingPart("images", err)), nil
 		}
 		head.Text = "Sizes are uncompressed, and include shared layers. Unused images are removed automatically."
 		if len(r.Images)+len(r.Pulled) > 0 {
 			head.Buttons = cs.offer(button{Label: "Prune…", Address: "/images?prune", Action: "prune-images"})
 		}
 		users := imageUsers(cs)
-		return pageOf(head.element(), silentNodes(r.Silent, imagesSilent), builtImagesTable(cs, r, users, q),
+		return pageOf(head.element(), inUse, silentNodes(r.Silent, imagesSilent), builtImagesTable(cs, r, users, q),
 			pulledImagesTable(cs, r.Pulled, users, q)), nil
 	}
 }

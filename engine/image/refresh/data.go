@@ -2,9 +2,7 @@ package refresh
 
 import (
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -18,7 +16,7 @@ func writtenVolumes(v state.View, stack string, programs []*api.ServiceSpec) (na
 	for _, program := range programs {
 		svc := v.Service(spec.ServiceID(stack, serviceOf(program))) // a sidecar has the mounts of its service
 		for _, m := range svc.GetSpec().GetTask().GetMounts() {
-			if !writesData(m) || slices.Contains(names, m.Source) {
+			if !spec.WritesData(m) || slices.Contains(names, m.Source) {
 				continue
 			}
 			if err := checkMayHaveBackups(svc, m, spec.DeclaredVolume(declared, m.Source)); err != nil {
@@ -47,17 +45,4 @@ func checkMayHaveBackups(svc *api.Service, m *api.Mount, vol *api.VolumeSpec) er
 			"`orch stack refresh %s`", svc.Name, spec.Shown(m.Source), svc.Stack)
 	}
 	return nil
-}
-
-// writesData reports whether a task can change something through a mount that the next task finds there.
-func writesData(m *api.Mount) bool {
-	isPerTask := strings.Contains(m.Source, api.TaskPlaceholder("id"))
-	if m.ReadOnly || m.Type == api.MountTmpfs || isPerTask {
-		return false
-	}
-	if m.Type == api.MountVolume {
-		return true
-	}
-	isSocket := !spec.IsExclusive(&api.Mount{Type: m.Type, Source: m.Source})
-	return !isSocket && !api.IsHostPath(path.Clean(m.Source))
 }

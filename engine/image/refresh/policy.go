@@ -17,8 +17,8 @@ import (
 // change to summer time may take one week's away.
 const windowHorizon = 15 * 24 * time.Hour
 
-// IsAutomatic reports whether all services that run a use's image have a policy. Jobs only follow them.
-func IsAutomatic(u tags.Use) bool {
+// isAutomaticUse reports whether all services that run a use's image have a policy. Jobs only follow them.
+func isAutomaticUse(u tags.Use) bool {
 	with, without := servicesByPolicy(u.Programs)
 	return len(with) > 0 && len(without) == 0
 }

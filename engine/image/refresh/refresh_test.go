@@ -1,6 +1,7 @@
 package refresh_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -123,7 +124,7 @@ func TestWhoNeedsAPolicy(t *testing.T) {
 				stack.Services = append(stack.Services, other)
 			})
 			requireOutlook(t, w, c.reason)
-			require.Equal(t, c.reason == "", refresh.IsAutomatic(tags.Uses(w.State.View(), "app")[0]))
+			require.Equal(t, c.reason == "", w.Standings("app")[0].Automatic)
 		})
 	}
 }
@@ -137,4 +138,26 @@ func TestNoPolicyHasNoOutlook(t *testing.T) {
 	step, wake := refresh.Next(v, w.Now, nil)
 	require.Nil(t, step)
 	require.Zero(t, wake)
+}
+
+func TestStandingsSayWhatComesNext(t *testing.T) {
+	w := outdated(t, func(*api.StackSpec, *api.ServiceSpec) {})
+	standing := w.Standings("app")[0]
+	require.True(t, standing.Automatic)
+	require.Equal(t, w.Now, standing.RefreshAt.AsTime())
+	require.Empty(t, standing.Reason)
+
+	v := w.State.View()
+	step, _ := refresh.Next(v, w.Now, nil)
+	refused := refresh.Refusals{}.With(v, step, errors.New("it has no grant"), w.Now)
+	standing.RefreshAt = nil
+	refresh.AddOutlooks(v, "app", []*api.ImageStanding{standing}, refused, w.Now)
+	require.Nil(t, standing.RefreshAt)
+	require.Contains(t, standing.Reason, "was refused: it has no grant")
+
+	w = outdated(t, func(_ *api.StackSpec, web *api.ServiceSpec) {
+		web.Task.Mounts = []*api.Mount{{Type: api.MountBind, Source: "/srv/web", Target: "/data"}}
+	})
+	require.Nil(t, w.Standings("app")[0].RefreshAt)
+	require.Contains(t, w.Standings("app")[0].Reason, "writes to the host folder /srv/web")
 }

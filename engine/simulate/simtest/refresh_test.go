@@ -90,6 +90,7 @@ type fleet struct {
 	backups     int
 	longest     map[string]time.Duration // by policy
 	messages    map[string]int           // by type of the event
+	overdue     map[string]bool          // by stack
 	lastWritten int                      // number of the last entry about a tag or a release
 }
 
@@ -104,7 +105,7 @@ func newFleet(t *testing.T, stacks int) *fleet {
 		World: simtest.New(), t: t, rand: testseed.Rand(t),
 		pushedAt: map[string]time.Time{}, bad: map[string]bool{}, good: map[string][]time.Time{},
 		newestGood: map[string]string{}, installed: map[string]bool{}, outcomes: map[string]int{},
-		longest: map[string]time.Duration{}, messages: map[string]int{},
+		longest: map[string]time.Duration{}, messages: map[string]int{}, overdue: map[string]bool{},
 	}
 	f.Quick = true
 	f.DraftRefresh = func(step *refresh.Step) (*api.Command, error) {
@@ -155,7 +156,24 @@ func (f *fleet) newStack(i int) *api.StackSpec {
 	return s
 }
 
-func (f *fleet) advance(d time.Duration) { require.NoError(f.t, f.Advance(d)) }
+func (f *fleet) advance(d time.Duration) {
+	require.NoError(f.t, f.Advance(d))
+	f.countOverdueStacks()
+}
+
+// countOverdueStacks counts the stacks that have become outdated for so long that doctor's note goes to webhooks.
+func (f *fleet) countOverdueStacks() {
+	isOverdue := func(s *api.ImageStanding) bool {
+		return s.State == api.ImageOutdated && f.Now.Sub(s.OutdatedSince.AsTime()) >= 2*week
+	}
+	for _, st := range f.State.View().Stacks() {
+		wasOverdue := f.overdue[st.Name]
+		f.overdue[st.Name] = slices.ContainsFunc(f.Standings(st.Name), isOverdue)
+		if f.overdue[st.Name] && !wasOverdue {
+			f.messages["image_outdated"]++
+		}
+	}
+}
 
 // pushForAWeek pushes an image under each tag, in a random order. One in ten is bad.
 func (f *fleet) pushForAWeek() {

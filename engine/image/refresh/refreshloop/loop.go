@@ -29,7 +29,7 @@ const (
 	maxSleep = 10 * time.Minute
 )
 
-// Loop refreshes stacks. Refusal may be called concurrently with Run.
+// Loop refreshes stacks. Refusals may be called concurrently with Run.
 type Loop struct {
 	Store loop.Store
 	// Draft is draft.Builder.Refresh.
@@ -67,7 +67,7 @@ func (l *Loop) next() (*refresh.Step, time.Time) {
 	if !l.IsClockTrusted(now) {
 		return nil, time.Time{} // a wrong clock would open windows, and make images look old enough
 	}
-	return refresh.Next(l.Store.View(), now, l.refusals())
+	return refresh.Next(l.Store.View(), now, l.Refusals())
 }
 
 // take takes a step, or remembers that it was refused. It only fails if the log takes no entries.
@@ -131,12 +131,9 @@ func (l *Loop) refuse(step *refresh.Step, reason error) {
 	l.refused = l.refused.With(l.Store.View(), step, reason, time.Now())
 }
 
-func (l *Loop) refusals() refresh.Refusals {
+// Refusals returns the refreshes that this leader couldn't make into a release.
+func (l *Loop) Refusals() refresh.Refusals {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.refused
 }
-
-// Refusal returns a sentence that says why this leader's last automatic refresh of a stack was refused, or "" if it
-// wasn't, or if the stack has had a release since.
-func (l *Loop) Refusal(stack string) string { return l.refusals().Why(l.Store.View(), stack) }

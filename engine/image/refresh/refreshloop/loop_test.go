@@ -102,12 +102,12 @@ func TestRefusalIsReportedAndRetriedWithPauses(t *testing.T) {
 		c.lead(t, 12*time.Hour)
 		require.EqualValues(t, 4, c.drafts.Load(), "at 02:00, 02:15, 02:45 and 03:45")
 		require.Nil(t, c.proposed.Load())
-		require.Contains(t, c.loop.Refusal("app"), "it has no grant")
+		require.Contains(t, c.loop.Refusals().Why(c.loop.Store.View(), "app"), "it has no grant")
 
 		c.beforeDraft = func() error { return nil }
 		c.lead(t, 24*time.Hour)
 		require.NotNil(t, c.View().Release("app", 2))
-		require.Empty(t, c.loop.Refusal("app"))
+		require.Empty(t, c.loop.Refusals().Why(c.loop.Store.View(), "app"))
 	})
 }
 
@@ -130,7 +130,7 @@ func TestDraftIsDroppedIfItIsNoLongerDue(t *testing.T) {
 				c.lead(t, 12*time.Hour)
 				require.EqualValues(t, 1, c.drafts.Load())
 				require.Nil(t, c.proposed.Load())
-				require.Empty(t, c.loop.Refusal("app"))
+				require.Empty(t, c.loop.Refusals().Why(c.loop.Store.View(), "app"))
 			})
 		})
 	}

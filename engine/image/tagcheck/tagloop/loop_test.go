@@ -39,7 +39,7 @@ func lead(t *testing.T) *leader {
 	_, err := w.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{{
 		Name: "web", Mode: api.ModeReplicated, Replicas: 1,
 		Placement: &api.Placement{Constraints: []string{"node.hostname != n3"}},
-		Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "registry.test/app:1@" + digest},
+		Task:      &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "registry.test/app:1@" + digest},
 	}}}, "run")
 	require.NoError(t, err)
 	require.NoError(t, w.Advance(time.Hour))
