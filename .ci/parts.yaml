@@ -130,6 +130,17 @@
     - cmd/e2e/hosts/registry_test.go
 
 - target: test-hosts
+  run: [PatchesArrive]
+  time: 3m
+  paths:
+    - agent/runtime/docker/digest*
+    - engine/clusterapi/draft/refresh*
+    - engine/image/refresh
+    - engine/image/tagcheck
+    - engine/image/tags
+    - cmd/e2e/hosts/refresh_test.go
+
+- target: test-hosts
   run: [Compose]
   time: 9m
   note: Its first run downloads Debian 13's Compose.

@@ -68,6 +68,7 @@ func (d *refreshDesk) doctor() (text string) {
 
 func TestARefreshWarnsOfDataWithoutARecentBackup(t *testing.T) {
 	d := newRefreshDesk(t)
+	d.world.JumpClock(time.Since(d.world.Now) - 3*time.Hour) // a draft goes by the real clock
 	d.withData(nil)
 	d.redeploy()
 	d.push("web:1", 2)
@@ -80,7 +81,7 @@ func TestARefreshWarnsOfDataWithoutARecentBackup(t *testing.T) {
 	d.push("db:1", 3)
 	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "run `orch backup run s/data` first")
 
-	d.world.JumpClock(time.Since(d.world.Now)) // a draft goes by the real clock
+	d.world.JumpClock(time.Since(d.world.Now))
 	require.NoError(t, d.world.RunBackup(&api.RunBackupRequest{Subject: "s/data", Kind: api.RunBackup}))
 	d.settle()
 	d.push("db:1", 4)
@@ -118,15 +119,14 @@ func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 			})
 			require.NoError(t, err)
 			d.world.Break(c.broken[0], "exit 1", -1, -1)
-			d.commit(refresh.Command("orch"))
 			for _, image := range c.broken[1:] {
 				d.world.Break(image, "the data is from a newer version", -1, -1)
 			}
+			d.commit(refresh.Command("orch"))
 			require.NoError(t, d.world.Advance(time.Hour))
 
 			restore := fmt.Sprintf("run `orch stack stop s`, then `orch volume restore s/data --backup %s`, then "+
 				"`orch stack rollback s 1`", backup.ShortID())
-			t.Log(events(), d.doctor())
 			if !c.needsRestore {
 				require.Equal(t, api.OutcomeRolledBack, d.View().Release("s", 2).Outcome)
 				require.NotContains(t, events()+d.doctor(), "restore")

@@ -208,9 +208,7 @@ func TestARefreshComparesThePlatformsOfTheNodes(t *testing.T) {
 	d := newRefreshDesk(t)
 	d.redeploy()
 	const own = "linux/arm64"
-	facts := proto.CloneOf(d.View().Node("a").Facts)
-	facts.Os, facts.Arch = "linux", "arm64"
-	require.NoError(t, d.world.NodeUp(&api.Node{Id: "a", Name: "a", Facts: facts}))
+	require.NoError(t, d.world.NodeUp(&api.Node{Id: "c", Facts: &api.NodeFacts{Os: "linux", Arch: "arm64"}}))
 	d.platforms["db:1@sha256:1"] = map[string]string{own: "a", "linux/s390x": "b"}
 	d.platforms["db:1@sha256:2"] = map[string]string{own: "a", "linux/s390x": "c"}
 	d.platforms["db:1@sha256:3"] = map[string]string{"linux/s390x": "d"}
@@ -235,7 +233,7 @@ func TestWhatARefreshLeavesAlone(t *testing.T) {
 	}
 	d.tags["web:1"] = &api.ImageDigest{Local: true}
 	d.stack = proto.CloneOf(d.playbook)
-	bundle := &api.Bundle{Hash: "b", Files: []*api.BundleFile{{Content: []byte(`image = "db:1@sha256:f00"`)}}}
+	bundle := &api.Bundle{Hash: "b", Files: []*api.BundleFile{{Content: []byte(`digest = "f00"`)}}}
 	require.NoError(t, errorOf(d.Apply(t.Context(), connect.NewRequest(&api.ApplyRequest{Bundle: bundle}))))
 	d.settle()
 

@@ -21,8 +21,8 @@ type recorder struct {
 	result      *Played
 	expected    map[string]*expectedReplicas // by name of the service
 	lastEntryAt time.Time
-	// beforeRefresh is the state after the last entry before the first automatic refresh, which replaces the rollouts of
-	// the played release.
+	// beforeRefresh is the state after the last entry before the first automatic refresh, which replaces the rollouts
+	// of the played release.
 	beforeRefresh state.View
 }
 

@@ -33,7 +33,8 @@ func (r *refreshes) note(deltas []state.Delta) {
 	}
 	for _, d := range deltas {
 		kind := reflect.TypeOf(cmp.Or(d.After, d.Before))
-		if slices.ContainsFunc(refresh.WatchedRows, func(row proto.Message) bool { return reflect.TypeOf(row) == kind }) {
+		isOfKind := func(row proto.Message) bool { return reflect.TypeOf(row) == kind }
+		if slices.ContainsFunc(refresh.WatchedRows, isOfKind) {
 			r.isAtRest = false
 		}
 	}
@@ -88,7 +89,8 @@ func (w *World) replaceImages(step *refresh.Step) (*api.Command, error) {
 	var names []string
 	for _, program := range spec.Programs(s).Services {
 		for _, image := range step.Images {
-			if spec.HasDigest(program.Task.Image) && spec.WithoutDigest(program.Task.Image) == spec.WithoutDigest(image) {
+			hasSameTag := spec.WithoutDigest(program.Task.Image) == spec.WithoutDigest(image)
+			if hasSameTag && spec.HasDigest(program.Task.Image) {
 				program.Task.Image = image
 				names = append(names, program.Name)
 			}

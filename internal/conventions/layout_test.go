@@ -64,7 +64,7 @@ var may = map[string][]string{
 	"engine/api/packed":       {"engine/api"},
 	"engine/api/resume":       {"engine/api"},
 
-	"engine/spec":       {"engine/api"},
+	"engine/spec":       {"engine/api", "engine/spec/hours"},
 	"engine/spec/cron":  {},
 	"engine/spec/hours": {},
 

@@ -25,7 +25,8 @@ func (s *scenario) addPushes(service string, given starlark.Value) error {
 	}
 	svc := spec.Find(s.play.After.Spec.Services, service)
 	if svc == nil || !spec.HasMutableTag(svc.Task) {
-		return s.call.errorf("pushes", "names service %q, which follows no tag of a registry in the new release", service)
+		return s.call.errorf("pushes", "names service %q, which follows no tag of a registry in the new release",
+			service)
 	}
 	byTime, isDict := given.(*starlark.Dict)
 	if !isDict {
@@ -38,7 +39,8 @@ func (s *scenario) addPushes(service string, given starlark.Value) error {
 			return s.call.errorf("pushes", `must give %q times such as "1h", not %s`, service, show(key))
 		}
 		if after >= s.play.Watch {
-			return s.call.errorf("pushes", "has an image for %q after %s, so watch must be longer than that", service, text)
+			return s.call.errorf("pushes", "has an image for %q after %s, so watch must be longer than that",
+				service, text)
 		}
 		quality, _ := starlark.AsString(value)
 		if quality != "good" && quality != "bad" {

@@ -82,7 +82,8 @@ func TestRetryAfterIsBounded(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for header, want := range map[string]time.Duration{
 		"0": time.Second, "-5": time.Hour, "soon": time.Hour, "4000000000": 24 * time.Hour,
-		now.Add(time.Minute).Format(http.TimeFormat): time.Minute, now.Add(-time.Hour).Format(http.TimeFormat): time.Second,
+		now.Add(time.Minute).Format(http.TimeFormat): time.Minute,
+		now.Add(-time.Hour).Format(http.TimeFormat):  time.Second,
 	} {
 		require.Equal(t, want, parseRetryAfter(header, now), header)
 	}

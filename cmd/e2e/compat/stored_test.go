@@ -58,6 +58,9 @@ func TestTablesAreFilled(t *testing.T) {
 			if table.Name() == "ci_token" { // only a CI system can fill it, and its rows last for minutes
 				continue
 			}
+			if table.Name() == "tag" { // it takes Docker and a registry, and the checks fill it again if it is lost
+				continue
+			}
 			if !slices.ContainsFunc(rows, func(r *api.Record) bool { return tableOf(r) == table }) {
 				t.Errorf("the table %s is empty: fill it in write-fixtures.sh", table.Name())
 			}

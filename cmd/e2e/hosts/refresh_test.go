@@ -55,8 +55,10 @@ func (p *publisher) image() string { return p.registry.Host + "/private/shop:1" 
 // platform only differs by otherVersion.
 func (p *publisher) push(version, fault, otherVersion string) {
 	own := registrytest.Image{
-		Files:  map[string][]byte{"testserver": p.program},
-		Config: map[string]any{"Entrypoint": []string{"/testserver"}, "Env": []string{"TAG=" + version, "FAULT=" + fault}},
+		Files: map[string][]byte{"testserver": p.program},
+		Config: map[string]any{
+			"Entrypoint": []string{"/testserver"}, "Env": []string{"TAG=" + version, "FAULT=" + fault},
+		},
 	}
 	other := registrytest.Image{Platform: "linux/arm64", Files: map[string][]byte{"version": []byte(otherVersion)}}
 	if runtime.GOARCH == "arm64" {

@@ -10,13 +10,13 @@ import (
 
 // The new image marks the data, so that the old one doesn't start. The commands that the failure names lead back.
 func TestTheWayBackFromAFailedRefresh(t *testing.T) {
-	const oldImage, newImage = "db:1@sha256:1", "db:1@sha256:2"
+	const oldImage, newImage = "db:1@sha256:aaa1", "db:1@sha256:bbb2"
 	c := play(t, func(c *cluster) {
-		c.digests = map[string]string{"db:1": "sha256:1"}
+		c.digests = map[string]string{"db:1": "sha256:aaa1"}
 		c.succeed("deploy shop db backup", "wait 2h")
 		assert.Contains(t, c.succeed("orch stack refresh shop db"), "Nothing to refresh")
 
-		c.digests["db:1"] = "sha256:2"
+		c.digests["db:1"] = "sha256:bbb2"
 		assert.Contains(t, c.succeed("orch stack refresh shop --dry-run"), "run `orch backup run shop/data` first")
 		c.succeed("orch backup run shop/data")
 		backup := c.State.View().BackupsOf("shop/data")[0]
@@ -27,13 +27,11 @@ func TestTheWayBackFromAFailedRefresh(t *testing.T) {
 			return
 		}
 		restore := "`orch volume restore shop/data --backup " + backup.ShortID() + "`"
-		t.Log(output, err)
 		assert.Contains(t, output+err.Error(), restore)
 		c.succeed("wait 10m")
 		status, _ := c.run("orch status shop")
 		assert.Contains(t, status, restore)
 		findings, _ := c.run("orch doctor")
-		t.Log(findings)
 		assert.Contains(t, findings, restore)
 
 		steps := regexp.MustCompile("run `(orch stack stop.*?)`, then `(.*?)`, then `(.*?)`").FindStringSubmatch(status)

@@ -64,6 +64,12 @@ func (brokenCluster) ListReleases(
 	}}), nil
 }
 
+func (brokenCluster) ListImageStandings(
+	context.Context, *connect.Request[api.ListImageStandingsRequest],
+) (*connect.Response[api.ListImageStandingsResponse], error) {
+	return connect.NewResponse(&api.ListImageStandingsResponse{}), nil
+}
+
 func (brokenCluster) CheckNetworks(
 	context.Context, *connect.Request[api.CheckNetworksRequest],
 ) (*connect.Response[api.CheckNetworksResponse], error) {

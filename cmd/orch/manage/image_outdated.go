@@ -104,7 +104,8 @@ func standingNotes(all []*api.ImageStanding, now time.Time) string {
 
 func imageChecks() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "checks [INTERVAL|off]", Short: "Show or set how often tags are checked for newer images", Args: cli.UpTo(1),
+		Use: "checks [INTERVAL|off]", Short: "Show or set how often tags are checked for newer images",
+		Args: cli.UpTo(1),
 		Long: `The cluster checks each tag that a stack follows every 6 hours by default, with
 a HEAD request to its registry. ` + "`orch image outdated`" + ` shows the results.
 

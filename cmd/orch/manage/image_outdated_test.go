@@ -17,7 +17,7 @@ func TestNotesOnImages(t *testing.T) {
 		return timestamppb.New(now.Add(-time.Duration(n) * 24 * time.Hour))
 	}
 	notes := standingNotes([]*api.ImageStanding{
-		{Stack: "blog", Image: "build:.", Services: []string{"web/proxy"}, State: api.ImageBuilt, CreatedAt: daysAgo(200)},
+		{Stack: "blog", Image: "build:.", Services: []string{"web/a"}, State: api.ImageBuilt, CreatedAt: daysAgo(200)},
 		{Stack: "blog", Image: "redis:8", State: api.ImageCurrent, CreatedAt: daysAgo(170)},
 		{Stack: "blog", Image: "wordpress:6", State: api.ImageCurrent, CreatedAt: daysAgo(200)},
 		{Stack: "shop", Image: "a:1", State: api.ImageUnchecked, Reason: "it hasn't been checked yet"},

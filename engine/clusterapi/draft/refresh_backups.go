@@ -31,7 +31,8 @@ func (d *Draft) findRecentBackups(v state.View, now time.Time) (recent []*api.Re
 		isDone[row.Id] = true
 		writer := d.refreshPlan.services[i]
 		backups := newestOfEachCopy(v.BackupsOf(row.Id))
-		isOld := func(b *api.Backup) bool { return now.Sub(b.TakenAt.AsTime()) > recentBackupAge }
+		// A backup that a wrong clock has dated far in the future may be of any age.
+		isOld := func(b *api.Backup) bool { return now.Sub(b.TakenAt.AsTime()).Abs() > recentBackupAge }
 		if len(backups) == 0 || slices.ContainsFunc(backups, isOld) {
 			d.warnOfMissingBackup(writer, row)
 		}

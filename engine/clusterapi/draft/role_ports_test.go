@@ -46,5 +46,6 @@ func TestWarnsOfAPortWhoseRoleNoTaskChecks(t *testing.T) {
 	warns("leader", draft(5432, "leader", "leader"))
 
 	require.NoError(t, h.SetStack("app", api.StackStop))
-	require.Empty(t, draft(5432, "leader", "leader").Warnings, "the stack is stopped")
+	warnings := strings.Join(draft(5432, "leader", "leader").Warnings, "\n")
+	require.NotContains(t, warnings, "Port 5432", "the stack is stopped")
 }

@@ -58,8 +58,8 @@ type policy struct {
 func commonPolicy(programs []*api.ServiceSpec, now time.Time) (policy, error) {
 	with, without := servicesByPolicy(programs)
 	if len(without) > 0 {
-		return policy{}, fmt.Errorf("a tag moves for the whole stack, but refresh is only set for %s; set it for %s too",
-			prose.List(with), prose.List(without))
+		return policy{}, fmt.Errorf("a tag moves for the whole stack, but refresh is only set for %s; "+
+			"set it for %s too", prose.List(with), prose.List(without))
 	}
 	var p policy
 	var texts []string

@@ -32,8 +32,8 @@ func stackObstacle(v state.View, st *api.Stack) error {
 	case st.Stopped:
 		return fmt.Errorf("the stack is stopped; refreshes continue after `orch stack start %s`", st.Name)
 	case v.Release(st.Name, st.Release).GetOutcome() == "":
-		return fmt.Errorf("release %d hasn't ended, and refreshes wait for that; `orch status %s` shows how it is going",
-			st.Release, st.Name)
+		return fmt.Errorf("release %d hasn't ended, and refreshes wait for that; "+
+			"`orch status %s` shows how it is going", st.Release, st.Name)
 	}
 	return nil
 }
@@ -58,7 +58,8 @@ func stackProblem(v state.View, st *api.Stack, now time.Time) error {
 	}
 	// A release wakes a service that sleeps, to prove the new image. If that can't start, the image would be blamed.
 	for _, svc := range status.Services {
-		if why := svc.NextStart.GetProblem(); why != "" && verdict.OfService(status, svc).Health.State == api.HealthAsleep {
+		why := svc.NextStart.GetProblem()
+		if why != "" && verdict.OfService(status, svc).Health.State == api.HealthAsleep {
 			return problem(fmt.Sprintf("service %s couldn't wake", svc.Name), why)
 		}
 	}

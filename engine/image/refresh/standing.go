@@ -15,7 +15,9 @@ import (
 // are outdated, when that is expected or why it isn't.
 func AddOutlooks(v state.View, stack string, standings []*api.ImageStanding, refused Refusals, now time.Time) {
 	for _, u := range tags.Uses(v, stack) {
-		i := slices.IndexFunc(standings, func(s *api.ImageStanding) bool { return s.Image == u.Tag && s.Digest == u.Digest })
+		i := slices.IndexFunc(standings, func(s *api.ImageStanding) bool {
+			return s.Image == u.Tag && s.Digest == u.Digest
+		})
 		if i < 0 || !u.FollowsTag() {
 			continue
 		}

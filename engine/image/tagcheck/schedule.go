@@ -141,7 +141,9 @@ func (s *Schedule) Start(v state.View, now time.Time) (checks []Check, wake time
 		}
 	}
 	// The longest wait comes first, so that all tags get their turn at a registry that often refuses.
-	slices.SortFunc(due, func(a, b *track) int { return cmp.Or(s.dueAt(a).Compare(s.dueAt(b)), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(due, func(a, b *track) int {
+		return cmp.Or(s.dueAt(a).Compare(s.dueAt(b)), cmp.Compare(a.id, b.id))
+	})
 	for _, t := range due {
 		if s.busy[t.host] || len(s.busy) == maxChecks {
 			continue

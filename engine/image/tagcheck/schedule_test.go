@@ -112,7 +112,8 @@ func (c *cluster) pass(d time.Duration) {
 // requireCost checks what has happened since its last call.
 func (c *cluster) requireCost(heads, pulls, writes int) {
 	c.t.Helper()
-	require.Equal(c.t, []int{heads, pulls, writes}, []int{c.requests[api.TagHead], c.requests[api.TagPlatforms], c.writes})
+	cost := []int{c.requests[api.TagHead], c.requests[api.TagPlatforms], c.writes}
+	require.Equal(c.t, []int{heads, pulls, writes}, cost)
 	clear(c.requests)
 	c.writes = 0
 }
@@ -306,7 +307,8 @@ func TestImagesThatFollowNoTag(t *testing.T) {
 	c.requireCost(0, 0, 0)
 	c.requireState("bare", api.ImageUnchecked, "without a digest")
 	c.requireState("local", api.ImageUnchecked, "never pulled")
-	require.WithinDuration(t, c.Now.Add(-day), c.requireState("built", api.ImageBuilt, "").CreatedAt.AsTime(), time.Hour)
+	built := c.requireState("built", api.ImageBuilt, "")
+	require.WithinDuration(t, c.Now.Add(-day), built.CreatedAt.AsTime(), time.Hour)
 }
 
 func TestImplausibleDatesAreReplacedByTheDeployment(t *testing.T) {
@@ -344,7 +346,11 @@ func TestAConfinedStackNeedsTheGrantForItsRegistry(t *testing.T) {
 	}
 	allow := func(grants ...string) {
 		epoch := c.State.View().Allowance("team").GetEpoch()
-		put := &api.PutAllowances{Allowances: []*api.Allowance{{Holder: "team", Grants: grants, Epoch: epoch}}}
+		put := &api.PutAllowances{
+			Allowances: []*api.Allowance{{Holder: "team", Grants: grants, Epoch: epoch}},
+			Recorded:   !c.State.View().Cluster().GetGrantsRecorded(),
+		}
+		put.RegistriesRecorded = !c.State.View().Cluster().GetRegistriesRecorded()
 		commit(&api.Command{Kind: &api.Command_PutAllowances{PutAllowances: put}})
 	}
 	team := &api.Operator{Name: "team", Role: api.RoleDeploy, KeyDigest: "key", Stacks: []string{"shop"}}

@@ -47,7 +47,9 @@ func addAsPlanned(add func(Finding)) func(Finding) {
 // addWithRestoreAdvice returns a function that adds the way back from a refresh to the findings about its failure.
 func addWithRestoreAdvice(add func(Finding), restore string) func(Finding) {
 	return func(f Finding) {
-		if f.Code == CodeReleaseFailed || f.Code == CodeReleaseHalted {
+		// A rollback that can't start the old image pauses, and is then only reported as an unready service.
+		isAboutFailure := f.Code == CodeReleaseFailed || f.Code == CodeReleaseHalted || f.Code == CodeServiceUnready
+		if isAboutFailure && f.cause == (Subject{}) {
 			f.Advice = strings.TrimPrefix(f.Advice+"; "+restore, "; ")
 		}
 		add(f)

@@ -117,7 +117,8 @@ func (noChanges) Stop()                        {}
 // draftRefresh drafts a release as the leader's loop does.
 func draftRefresh(w *simulate.World, nodes *plainImages, step *refresh.Step) (*api.Command, error) {
 	b := draft.Builder{View: w.State.View, Nodes: nodes, Watch: func() draft.Watcher { return noChanges{} }}
-	d, err := b.Refresh(context.Background(), step.Stack, draft.RefreshOptions{Images: step.Images, Record: step.Record})
+	options := draft.RefreshOptions{Images: step.Images, Record: step.Record}
+	d, err := b.Refresh(context.Background(), step.Stack, options)
 	if err != nil {
 		return nil, err
 	}

@@ -138,7 +138,9 @@ func (f *fleet) newStack(i int) *api.StackSpec {
 		}
 		return &api.ServiceSpec{
 			Name: name, Mode: api.ModeReplicated, Replicas: replicas, Refresh: policy,
-			Task:   &api.TaskSpec{Runtime: api.RuntimeDocker, Image: tag + "@" + f.newestGood[tag], KeepImageVolumes: true},
+			Task: &api.TaskSpec{
+				Runtime: api.RuntimeDocker, Image: tag + "@" + f.newestGood[tag], KeepImageVolumes: true,
+			},
 			Update: &api.RolloutPolicy{OnFailure: api.OnFailureRollback, Monitor: simulate.Duration(time.Minute)},
 		}
 	}
@@ -254,7 +256,8 @@ func (f *fleet) checkStart(v state.View, r *api.Release) {
 		require.True(t, window.After(f.Now, 0).Equal(f.Now), "%s is outside its window", what)
 
 		_, digest, _ := strings.Cut(svc.Task.Image, "@")
-		require.GreaterOrEqual(t, f.Now.Sub(f.pushedAt[digest]), svc.Refresh.MinAge.AsDuration(), "%s is too young", what)
+		age := f.Now.Sub(f.pushedAt[digest])
+		require.GreaterOrEqual(t, age, svc.Refresh.MinAge.AsDuration(), "%s is too young", what)
 		require.True(t, f.pushedAt[digest].After(f.pushedAt[changed[svc]]), "%s gets an older image", what)
 		require.False(t, f.installed[r.Stack+digest], "%s gets an image again", what)
 		f.installed[r.Stack+digest] = true

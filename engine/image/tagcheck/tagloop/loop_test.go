@@ -117,9 +117,11 @@ func TestANewLoginIsTriedSoon(t *testing.T) {
 		_, s := l.pass(time.Hour, private)
 		require.NotNil(t, s.FailingSince)
 
-		login, err := registry.Seal(l.Key, "registry.test", "", &api.RegistryCredential{Username: "u", Password: "secret"})
+		credential := &api.RegistryCredential{Username: "u", Password: "secret"}
+		login, err := registry.Seal(l.Key, "registry.test", "", credential)
 		require.NoError(t, err)
-		_, err = l.store.Propose(t.Context(), &api.Command{Kind: &api.Command_PutRegistryLogin{PutRegistryLogin: login}})
+		put := &api.Command{Kind: &api.Command_PutRegistryLogin{PutRegistryLogin: login}}
+		_, err = l.store.Propose(t.Context(), put)
 		require.NoError(t, err)
 		_, s = l.pass(2*time.Minute, private)
 		require.Equal(t, api.ImageCurrent, s.State)
