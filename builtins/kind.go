@@ -167,7 +167,7 @@ func readDuration(v starlark.Value) (any, error) {
 	}
 	d, err := span.Parse(string(s))
 	if err != nil || d < 0 {
-		return nil, wrong(`a duration such as "500ms", "10s", "5m" or "1h30m"`, v)
+		return nil, wrong(`a duration such as "500ms", "10s", "5m", "1h30m" or "3d"`, v)
 	}
 	return durationpb.New(d), nil
 }

@@ -3,6 +3,7 @@ package builtins
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"go.starlark.net/starlark"
 
@@ -24,8 +25,9 @@ var refreshFunc = &Func{
 			Doc: `When a refresh may begin, such as "Tue-Thu 03:00-05:00 Europe/Berlin". Without days it means every ` +
 				"day, and without a time zone UTC. A rollout that has begun may continue after these hours."},
 		{Name: "min_age", Kind: durationKind, Default: `"3d"`,
-			Doc: "How long ago the cluster must have first seen an image under the tag, so that its publisher has " +
-				"had time to withdraw a bad one."},
+			Doc: "How long ago the cluster must have first seen an image under the tag. If the tag returns to " +
+				"an earlier image meanwhile, it isn't installed. A later image doesn't stop it, or a tag that moves " +
+				"often would never be refreshed."},
 	},
 	Elsewhere: map[string]string{"window": "use hours", "schedule": "use hours", "after": "use min_age"},
 	Example:   `refresh = refresh("Tue-Thu 03:00-05:00 Europe/Berlin", min_age = "3d")`,
@@ -74,7 +76,7 @@ func imagesWithTags(s *api.ServiceSpec) (images []string) {
 func whyNoTag(t *api.TaskSpec) string {
 	switch {
 	case t.Build != nil:
-		return "the image is built, and only `orch deploy --refresh` builds it on a newer base"
+		return "the image is built, and only a deployment with --refresh builds it on a newer base"
 	case t.Pull == api.PullNever:
 		return "the image is never pulled"
 	default:
@@ -108,13 +110,31 @@ func (b *stackBuilder) warnIfNeverRefreshed(s *api.ServiceSpec) {
 	}
 }
 
-// warnIfTagIsHeldBack warns if a service without a policy has the same image as s.
+// warnIfTagIsHeldBack warns if another service has the same image as s, but no policy or no hours in common with it.
 func (b *stackBuilder) warnIfTagIsHeldBack(s *api.ServiceSpec, image string) {
 	for _, other := range b.spec.Services {
-		if other.Mode != api.ModeJob && other.Refresh == nil && slices.Contains(imagesWithTags(other), image) {
+		if other.Mode == api.ModeJob || !slices.Contains(imagesWithTags(other), image) {
+			continue
+		}
+		if other.Refresh == nil || areDisjoint(s.Refresh.Hours, other.Refresh.Hours) {
 			b.warn(s.Origin, "service %q is never refreshed by itself, because %q runs %s too, and a tag moves for "+
 				"the whole stack: give both the same refresh", s.Name, other.Name, image)
 			return
 		}
 	}
+}
+
+// areDisjoint reports whether two valid hours overlap neither in winter nor in summer. An evaluation has no clock, so
+// the year is arbitrary.
+func areDisjoint(a, b string) bool {
+	first, firstErr := hours.Parse(a)
+	second, secondErr := hours.Parse(b)
+	if firstErr != nil || secondErr != nil {
+		return false
+	}
+	overlapsIn := func(month time.Month) bool {
+		start := time.Date(2030, month, 1, 0, 0, 0, 0, time.UTC)
+		return !hours.NextCommon([]*hours.Hours{first, second}, start).IsZero()
+	}
+	return !overlapsIn(time.January) && !overlapsIn(time.July)
 }

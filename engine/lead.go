@@ -25,7 +25,6 @@ import (
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/image/keep"
 	"orch/engine/image/prefetch"
-	"orch/engine/image/refresh"
 	"orch/engine/image/refresh/refreshloop"
 	"orch/engine/monitor/alert"
 	"orch/engine/monitor/webhook"
@@ -172,13 +171,6 @@ func (e *Engine) newRefresher() *refreshloop.Loop {
 		Store: e.store, Draft: drafts.Refresh, Logger: e.cfg.Logger,
 		IsClockTrusted: func(now time.Time) bool { return e.Member.Clock.Advance(now).Leap == 0 },
 	}
-}
-
-// imageStandings says whether the images of a stack are up to date, and what automatic refreshes will do about them.
-func (e *Engine) imageStandings(v state.View, stack string) []*api.ImageStanding {
-	standings := e.tagChecks.Standings(v, stack)
-	refresh.AddOutlooks(v, stack, standings, e.refreshes.Refusals(), time.Now())
-	return standings
 }
 
 func (e *Engine) newNotifier() *webhook.Loop {

@@ -50,11 +50,7 @@ func findSubject(v state.View, id string) (*subject, error) {
 
 // howToDeclare says how the volumes of a stack get backups, in the language of the file that it was deployed from.
 func howToDeclare(v state.View, stack string) string {
-	if v.ReleaseInForce(stack).GetSpec().GetLabels()[spec.ComposeLabel] != "" {
-		return "declare them in its Compose file with `x-orch-backup: TARGET` in a volume's definition, or in the " +
-			"long syntax of a folder's mount"
-	}
-	return "declare them in its playbook with `backup = backup(TARGET)`, see `orch doc backup`"
+	return spec.HowToDeclareBackups(v.ReleaseInForce(stack).GetSpec())
 }
 
 // findNode returns the node that --node means, or nil without that flag.

@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/image/refresh"
 	"orch/engine/image/tagcheck"
 	"orch/engine/security/audit"
 	"orch/engine/state"
@@ -34,6 +35,11 @@ func (s *Server) ListImageStandings(
 			out.Images = append(out.Images, standings(v, st.Name)...)
 		}
 	}
+	var refused refresh.Refusals
+	if s.Refusals != nil {
+		refused = s.Refusals()
+	}
+	refresh.AddOutlooks(v, out.Images, refused, time.Now())
 	return connect.NewResponse(out), nil
 }
 

@@ -74,12 +74,18 @@ func TestARefreshWarnsOfDataWithoutARecentBackup(t *testing.T) {
 	d.push("web:1", 2)
 	require.Empty(t, d.refresh().Warnings)
 	d.push("db:1", 2)
-	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "db writes to volume s/data, which isn't backed up")
+	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "db writes to volume s/data, which has no backups")
 
 	d.withBackups()
 	d.redeploy()
 	d.push("db:1", 3)
 	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "run `orch backup run s/data` first")
+
+	d.world.JumpClock(time.Since(d.world.Now) - 30*time.Minute)
+	require.NoError(t, d.world.RunBackup(&api.RunBackupRequest{Subject: "s/data", Kind: api.RunBackup}))
+	d.settle()
+	d.push("db:1", 5)
+	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "without what was written since")
 
 	d.world.JumpClock(time.Since(d.world.Now))
 	require.NoError(t, d.world.RunBackup(&api.RunBackupRequest{Subject: "s/data", Kind: api.RunBackup}))
@@ -115,7 +121,7 @@ func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 			b := &draft.Builder{View: d.View}
 			refresh, err := b.Refresh(t.Context(), "s", draft.RefreshOptions{
 				Images: []string{newImage, "web:1@sha256:2"},
-				Record: &api.Refresh{Backups: []*api.RefreshBackup{{Volume: "s/data", Id: backup.Id}}},
+				Record: &api.Refresh{Automatic: true, Backups: []*api.RefreshBackup{{Volume: "s/data", Id: backup.Id}}},
 			})
 			require.NoError(t, err)
 			d.world.Break(c.broken[0], "exit 1", -1, -1)
@@ -127,6 +133,7 @@ func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 
 			restore := fmt.Sprintf("run `orch stack stop s`, then `orch volume restore s/data --backup %s`, then "+
 				"`orch stack rollback s 1`", backup.ShortID())
+			require.Contains(t, events(), "an automatic refresh")
 			if !c.needsRestore {
 				require.Equal(t, api.OutcomeRolledBack, d.View().Release("s", 2).Outcome)
 				require.NotContains(t, events()+d.doctor(), "restore")
@@ -158,4 +165,18 @@ func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 			require.False(t, v.NeedsOperator())
 		})
 	}
+}
+
+func TestTheDataOfAnImagesVolumeIsWarnedOf(t *testing.T) {
+	d := newRefreshDesk(t)
+	db := spec.Find(d.playbook.Services, "db")
+	db.Task.Image = "db:latest"
+	db.Task.KeepImageVolumes = true
+	db.Refresh = &api.RefreshPolicy{Hours: "03:00-04:00"}
+	d.push("db:latest", 1)
+	d.tags["db:latest@sha256:1"] = &api.ImageDigest{Volumes: []string{"/data"}, Described: true}
+	require.Contains(t, strings.Join(d.redeploy().Warnings, "\n"), "db is never refreshed by itself")
+
+	d.push("db:latest", 2)
+	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "db:latest may now be another major version")
 }

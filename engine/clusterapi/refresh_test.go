@@ -42,6 +42,10 @@ func (d *refreshDesk) Ask(ctx context.Context, node string, ask *api.Ask) (*api.
 	if q := ask.GetTag(); q != nil {
 		return &api.Answer{Tag: &api.TagAnswer{Platforms: d.platforms[q.Image]}}, nil
 	}
+	// Like a real node, it takes its own copy of a deleted tag for a local image, unless it always has to pull.
+	if q := ask.GetImage(); q != nil && d.tags[q.Image].GetAbsent() && q.Pull != api.PullAlways {
+		return &api.Answer{Image: &api.ImageDigest{Local: true}}, nil
+	}
 	return d.desk.Ask(ctx, node, ask)
 }
 
@@ -146,6 +150,9 @@ func TestAnImageThatWasRolledBackIsRemembered(t *testing.T) {
 	plan, err := d.tryRefresh(&api.RefreshStackRequest{DryRun: true})
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(plan.Warnings, "\n"), "has had this image of db:1 before")
+	d.stack = proto.CloneOf(d.playbook)
+	deployment := d.apply(&api.ApplyRequest{Refresh: []string{"db"}})
+	require.Contains(t, strings.Join(deployment.Warnings, "\n"), "has had this image of db:1 before")
 }
 
 func TestARefreshKeepsScalesAndADeploymentStillAsks(t *testing.T) {
@@ -260,6 +267,8 @@ func TestWhenARefreshIsRefused(t *testing.T) {
 	d.push("web:1", 2)
 	d.tags["db:1"] = &api.ImageDigest{Digest: "sha256:7", Problem: "connection refused"}
 	require.ErrorContains(t, refusal(), "a refresh needs the registry")
+	d.tags["db:1"] = &api.ImageDigest{Absent: true, Problem: "404 Not Found"}
+	require.ErrorContains(t, refusal(), "404 Not Found")
 	d.runs("web", "web:1@sha256:1")
 	require.NoError(t, d.world.SetStack("s", api.StackStop))
 	require.ErrorContains(t, refusal(), "is stopped")

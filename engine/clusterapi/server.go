@@ -11,6 +11,7 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/control/rollout"
 	"orch/engine/dispatch/tunnel"
+	"orch/engine/image/refresh"
 	"orch/engine/membership/enroll"
 	"orch/engine/monitor/event"
 	"orch/engine/security/seal"
@@ -84,6 +85,8 @@ type Server struct {
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
 	// Standings says whether the images of a stack are up to date. If it is nil, this leader has checked no tag.
 	Standings func(v state.View, stack string) []*api.ImageStanding
+	// Refusals returns the automatic refreshes that couldn't be made into a release. It may be nil.
+	Refusals func() refresh.Refusals
 	// NoteTunnel keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
 	NoteTunnel func(service string)
 	// Spans asks a task, given by id, for the spans of the history that it writes. If it is nil, no history responds.

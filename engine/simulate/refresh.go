@@ -117,6 +117,6 @@ func (w *World) RefreshRefusal(stack string) string {
 func (w *World) Standings(stack string) []*api.ImageStanding {
 	v := w.State.View()
 	standings := w.refreshes.checks.Standings(v, stack)
-	refresh.AddOutlooks(v, stack, standings, w.refreshes.refused, w.Now)
+	refresh.AddOutlooks(v, standings, w.refreshes.refused, w.Now)
 	return standings
 }

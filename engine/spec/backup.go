@@ -182,3 +182,12 @@ func (v *validator) checkBackupJob(b *api.BackupSpec, problem func(string, ...an
 		problem("job %q runs alone and without networks, so it can't have sidecars or depends_on", b.Verify)
 	}
 }
+
+// HowToDeclareBackups returns the advice for a stack whose volumes have no backups, as "declare them …".
+func HowToDeclareBackups(s *api.StackSpec) string {
+	if s.GetLabels()[ComposeLabel] != "" {
+		return "declare them in its Compose file with `x-orch-backup: TARGET` in a volume's definition, or in the " +
+			"long syntax of a folder's mount"
+	}
+	return "declare them in its playbook with `backup = backup(TARGET)`, see `orch doc backup`"
+}

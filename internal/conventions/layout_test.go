@@ -286,7 +286,7 @@ var may = map[string][]string{
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
 		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem", "engine/monitor/review",
-		"engine/advice", "engine/image/tagcheck",
+		"engine/advice", "engine/image/tagcheck", "engine/image/refresh",
 	},
 	"engine/clusterapi/draft": {
 		"engine/certs",                      // whether a route's own certificate is usable

@@ -33,7 +33,7 @@ func (im *importer) checkRefreshKey(path []string, m map[string]any) {
 // readRefresh sets the argument `refresh` of a service.
 func (im *importer) readRefresh(s *service) {
 	v, has := s.keys[refreshKey]
-	if !has {
+	if !has || v == nil || v == false { // an override file may turn it off
 		return
 	}
 	at := below(s.path, refreshKey)

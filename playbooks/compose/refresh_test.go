@@ -15,7 +15,8 @@ func TestAServiceAsksForRefreshes(t *testing.T) {
 		`"Sun 03:00-05:00"`:                       72 * time.Hour,
 		`{hours: "Sun 03:00-05:00", min_age: 1d}`: 24 * time.Hour,
 	} {
-		text := "services: {refresh: {image: 'app:1'}, web: {image: 'web:1', x-orch-refresh: " + value + "}}"
+		text := "services: {refresh: {image: 'app:1', x-orch-refresh: false}, " +
+			"web: {image: 'web:1', x-orch-refresh: " + value + "}}"
 		r, err := eval.Eval(t.Context(), eval.Options{Bundle: bundle(forRun(t, text, nil, compose.Target{}))})
 		require.NoError(t, err)
 		require.Nil(t, r.Spec.Services[0].Refresh)

@@ -2,6 +2,8 @@ package render
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,20 +56,21 @@ func remarkOnAge(s *api.ImageStanding, now time.Time) string {
 		return ""
 	}
 	if s.State == api.ImageBuilt {
-		service, _, _ := strings.Cut(s.Services[0], "/") // --refresh takes the service of a sidecar
 		return "It was built more than six months ago, so it may lack patches: deploy its playbook with --refresh " +
-			service + " to build it on a newer base"
+			verdict.ServiceOfImage(s) + " to build it on a newer base"
 	}
 	return "It is more than six months old and its tag has no newer image: check whether the tag is still maintained"
 }
 
-// RefreshAdvice returns a line for each stack that has an outdated image. all is sorted by stack.
+// RefreshAdvice returns a line for each stack that has newer images to install.
 func RefreshAdvice(all []*api.ImageStanding) (lines []string) {
-	advised := ""
+	byStack := map[string][]*api.ImageStanding{}
 	for _, s := range all {
-		if s.State == api.ImageOutdated && s.Stack != advised {
-			advised = s.Stack
-			lines = append(lines, fmt.Sprintf("To install the newer images, run `orch stack refresh %s`.", s.Stack))
+		byStack[s.Stack] = append(byStack[s.Stack], s)
+	}
+	for _, stack := range slices.Sorted(maps.Keys(byStack)) {
+		if command := verdict.RefreshCommand(byStack[stack]); command != "" {
+			lines = append(lines, fmt.Sprintf("To install the newer images, run `%s`.", command))
 		}
 	}
 	return lines

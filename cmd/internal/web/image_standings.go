@@ -49,6 +49,9 @@ func standingTone(s *api.ImageStanding, now time.Time) tone {
 
 func standingCell(s *api.ImageStanding, now time.Time) cell {
 	c := cell{State: badge{render.ImageState(s), standingTone(s, now)}, Note: render.ImageRemark(s, now)}
+	if verdict.IsOldImage(s, now) {
+		c.State.Text += ", but old"
+	}
 	if s.State == api.ImageOutdated {
 		// The stack's page has the button that installs it.
 		c.Links = []link{{"newer image seen " + ageOf(s.OutdatedSince), pathOf("stack", s.Stack)}}

@@ -20,18 +20,23 @@ func TestNotesOnImages(t *testing.T) {
 		{Stack: "blog", Image: "build:.", Services: []string{"web/a"}, State: api.ImageBuilt, CreatedAt: daysAgo(200)},
 		{Stack: "blog", Image: "redis:8", State: api.ImageCurrent, CreatedAt: daysAgo(170)},
 		{Stack: "blog", Image: "wordpress:6", State: api.ImageCurrent, CreatedAt: daysAgo(200)},
-		{Stack: "shop", Image: "a:1", State: api.ImageUnchecked, Reason: "it hasn't been checked yet"},
-		{Stack: "shop", Image: "b:1", State: api.ImageUnchecked, Reason: "it hasn't been checked yet"},
-		{Stack: "shop", Image: "c:1", State: api.ImageOutdated, CreatedAt: daysAgo(200), RefreshAt: daysAgo(0)},
-		{Stack: "shop", Image: "d:1", State: api.ImageOutdated, FailingSince: daysAgo(4)},
+		{Stack: "shop", Image: "a:1", State: api.ImageUnchecked, Reason: "its first check is still to come"},
+		{Stack: "shop", Image: "b:1", State: api.ImageUnchecked, Reason: "its first check is still to come"},
+		{
+			Stack: "shop", Image: "c:1", Services: []string{"c/proxy"}, State: api.ImageOutdated,
+			CreatedAt: daysAgo(200), RefreshAt: daysAgo(0),
+		},
+		{Stack: "shop", Image: "d:1", State: api.ImageOutdated, FailingSince: daysAgo(4), Reason: "it says 404"},
+		{Stack: "wiki", Image: "e:1", Services: []string{"e"}, State: api.ImageOutdated},
 	}, now)
 	require.Equal(t, strings.Fields(`
 		build:. in blog: It was built more than six months ago, so it may lack patches:
 		deploy its playbook with --refresh web to build it on a newer base.
 		wordpress:6 in blog: It is more than six months old and its tag has no newer image: check whether the tag is
 		still maintained.
-		a:1 in shop, b:1 in shop: Not checked: it hasn't been checked yet.
+		a:1 in shop, b:1 in shop: Not checked: its first check is still to come.
 		c:1 in shop: An automatic refresh is due, and begins after its backups and the refreshes of other stacks.
-		d:1 in shop: Its checks have been failing for 4d.
-		To install the newer images, run `+"`orch stack refresh shop`."), strings.Fields(notes))
+		d:1 in shop: It says 404. Its checks have been failing for 4d.
+		To install the newer images, run `+"`orch stack refresh shop c`."+`
+		To install the newer images, run `+"`orch stack refresh wiki`."), strings.Fields(notes))
 }

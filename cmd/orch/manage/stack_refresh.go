@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -32,8 +33,8 @@ new images. Each service rolls out by its own update policy.
 
 With services, only their tags are refreshed. Other services, sidecars and jobs
 with the same tags get the new images too. Images that the playbook pins by
-digest, local images and builds stay as they are; ` + "`orch deploy --refresh`" + `
-rebuilds the latter.
+digest, local images and builds stay as they are. To rebuild the latter, deploy
+the playbook with --refresh SERVICE.
 
 A rollback doesn't undo what a new image has written, so the plan warns of each
 volume without a backup from the last hour.
@@ -45,6 +46,10 @@ if there is nothing to install.`,
   orch stack refresh shop db`,
 		Args: cli.AtLeastOne("a stack"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if slices.Contains([]string{".star", ".yaml", ".yml"}, path.Ext(args[0])) {
+				return cli.Exit(2, "orch: stack refresh takes the name of a stack, not its file: "+
+					"`orch stack ls` lists the names")
+			}
 			if stack, service, isID := strings.Cut(args[0], "/"); isID {
 				return cli.Exit(2, fmt.Sprintf("orch: write the stack and its service as two arguments: "+
 					"`orch stack refresh %s %s`", stack, service))
@@ -107,6 +112,12 @@ func installRefresh(
 	r, err := clients.Call(cmd.Context(), client.RefreshStack, request)
 	if err != nil {
 		return err
+	}
+	// Only the plan has looked at the tags that stay, and without a terminal it wasn't shown.
+	for _, warning := range plan.Warnings {
+		if !slices.Contains(r.Warnings, warning) {
+			r.Warnings = append(r.Warnings, warning)
+		}
 	}
 	err = follow(cmd, client, r, timeout)
 	if failure, ok := errors.AsType[*cli.ExitError](err); ok {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -55,6 +56,10 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 		}
 		image.Declares = notesOnDefaults(use, image.Resolved, answers[i])
 		d.Images = append(d.Images, image)
+		// A return to an earlier tag is meant, but nobody sees that the same tag still has the image that has failed.
+		if _, digest, _ := strings.Cut(image.Resolved, "@"); spec.WithoutDigest(image.Previous) == use.image {
+			d.warnIfTriedBefore(b.View(), use.image, digest)
+		}
 		for _, program := range use.programs {
 			program.Task.Image = image.Resolved // programs share their tasks with the draft's spec
 		}

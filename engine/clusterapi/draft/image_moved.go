@@ -44,7 +44,7 @@ func movedTag(use *imageUse, answers []imageAnswer) *api.ResolvedImage {
 		if digest := answers[i].image.Digest; svc.Task.Image != use.image+"@"+digest {
 			out.Resolved, out.Previous = svc.Task.Image, svc.Task.Image
 			out.Note = fmt.Sprintf(`image %s: the tag has moved to %s, but the stack keeps its image; to deploy the `+
-				"new one, add --refresh %s, run `orch stack refresh %s %[3]s`, or set pull = \"always\"",
+				"new one, add --refresh %s, or run `orch stack refresh %s %[3]s`",
 				use.image, digest, serviceOf(svc), use.stack)
 			return out
 		}

@@ -52,6 +52,7 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 			changed = true
 		}
 		d.noteImageVolumes(svc, oldTask)
+		d.warnIfImageVolumeBlocksRefresh(svc)
 		if err := checkNotShared(svc, byProgram); err != nil {
 			return err
 		}

@@ -116,7 +116,7 @@ func (d *Draft) usesToRefresh(v state.View, services []string) []tags.Use {
 	isNamed := func(program *api.ServiceSpec) bool { return slices.Contains(services, serviceOf(program)) }
 	for _, program := range filter(programsOf(d.Release.Spec.Services...), isNamed) {
 		if program.Task.Build != nil {
-			d.warnf("note: the image of %s is built from source: `orch deploy --refresh %s` rebuilds it.",
+			d.warnf("note: the image of %s is built from source: deploy its playbook with --refresh %s to rebuild it.",
 				program.Name, serviceOf(program))
 		} else if !spec.IsFromRegistry(program.Task) {
 			d.warnf("note: %s runs no image from a registry, so it can't be refreshed.", program.Name)

@@ -13,11 +13,15 @@ import (
 
 // A new image may change its data so that the old one no longer starts on it. Then only a backup leads back.
 
-// recentBackupAge is the age up to which a backup counts as one from just before a refresh.
-const recentBackupAge = time.Hour
+const (
+	// recentBackupAge is the age up to which a backup counts as one from before a refresh.
+	recentBackupAge = time.Hour
+	// newBackupAge is the age up to which an operator has probably made it for this refresh.
+	newBackupAge = 5 * time.Minute
+)
 
-// findRecentBackups returns the recent backups of the volumes that the services of a refresh write to, and warns about
-// each volume that has none.
+// findRecentBackups returns the recent backups of the volumes that the services of a refresh write to. It says how old
+// they are, and warns about each volume that has none.
 func (d *Draft) findRecentBackups(v state.View, now time.Time) (recent []*api.RefreshBackup) {
 	isDone := map[string]bool{} // by volume, as each of its copies has a row
 	for _, row := range v.VolumesOf(d.Release.Stack) {
@@ -35,6 +39,8 @@ func (d *Draft) findRecentBackups(v state.View, now time.Time) (recent []*api.Re
 		isOld := func(b *api.Backup) bool { return now.Sub(b.TakenAt.AsTime()).Abs() > recentBackupAge }
 		if len(backups) == 0 || slices.ContainsFunc(backups, isOld) {
 			d.warnOfMissingBackup(writer, row)
+		} else {
+			d.noteAgeOfBackups(writer, row, backups, now)
 		}
 		for _, backup := range backups {
 			if !isOld(backup) {
@@ -57,12 +63,26 @@ func newestOfEachCopy(all []*api.Backup) (newest []*api.Backup) {
 	return newest
 }
 
+// noteAgeOfBackups says how many writes a return to the recent backups of a volume would drop, unless they are as good
+// as new.
+func (d *Draft) noteAgeOfBackups(writer string, row *api.Volume, backups []*api.Backup, now time.Time) {
+	var oldest time.Time
+	for _, b := range backups {
+		oldest = span.Earlier(oldest, b.TakenAt.AsTime())
+	}
+	if now.Sub(oldest) > newBackupAge {
+		d.warnf("note: if the new image of %s damages volume %s, only a backup from %s leads back, without what was "+
+			"written since: `orch backup run %s` makes a newer one.",
+			writer, row.Id, oldest.UTC().Format("15:04 MST"), shellwords.Quote(row.Id))
+	}
+}
+
 func (d *Draft) warnOfMissingBackup(writer string, row *api.Volume) {
 	const risk = "A rollback doesn't undo what the new image writes"
 	isItsBackup := func(vol *api.VolumeSpec) bool { return vol.Backup != nil && spec.MayName(vol.Name, row.Name()) }
 	if !slices.ContainsFunc(d.Release.Spec.Volumes, isItsBackup) {
-		d.warnf("warning: %s writes to volume %s, which isn't backed up. %s: `orch doc backup` shows how to "+
-			"add backups.", writer, row.Id, risk)
+		d.warnf("warning: %s writes to volume %s, which has no backups. %s: %s.",
+			writer, row.Id, risk, spec.HowToDeclareBackups(d.Release.Spec))
 		return
 	}
 	d.warnf("warning: %s writes to volume %s, which has no backup from the last %s. %s: run `orch backup run %s` "+

@@ -58,10 +58,21 @@ func (d *Draft) installImage(v state.View, use tags.Use, digest string) {
 		}
 	}
 	d.Images = append(d.Images, &api.ResolvedImage{Image: use.Tag, Resolved: image, Previous: use.Image()})
-	isRunning := func(other tags.Use) bool { return other.Image() == image }
-	if tags.HasHad(v, use.Stack, use.Tag, digest) && !slices.ContainsFunc(d.refreshPlan.uses, isRunning) {
+	hasData := func(program *api.ServiceSpec) bool { return spec.HasData(program.Task) }
+	if spec.TagOf(use.Tag) == spec.LatestTag && slices.ContainsFunc(use.Programs, hasData) {
+		d.warnf("warning: %s may now be another major version, which may not start on the data of the running one: "+
+			"to avoid that, deploy a tag that names the major version.", use.Tag)
+	}
+	d.warnIfTriedBefore(v, use.Tag, digest)
+}
+
+// warnIfTriedBefore warns if the stack has had the image that a tag now resolves to, and no longer runs it.
+func (d *Draft) warnIfTriedBefore(v state.View, tag, digest string) {
+	stack := d.Release.Stack
+	isRunning := func(use tags.Use) bool { return use.Tag == tag && use.Digest == digest }
+	if tags.HasHad(v, stack, tag, digest) && !slices.ContainsFunc(tags.Uses(v, stack), isRunning) {
 		d.warnf("warning: the stack has had this image of %s before, and it failed, was rolled back or was replaced: "+
-			"`orch stack releases %s` shows the recent releases.", use.Tag, use.Stack)
+			"`orch stack releases %s` shows the recent releases.", tag, stack)
 	}
 }
 
@@ -91,17 +102,14 @@ func (b *Builder) findTargets(ctx context.Context, plan *refreshPlan) map[string
 	return targets
 }
 
-// imageUseOf returns what nodes are asked about the tag of a use.
+// imageUseOf returns what nodes are asked about the tag of a use. Its image has come from the registry, so a node's own
+// image with that tag must not stand in, as it would for a tag that has been deleted.
 func imageUseOf(use tags.Use) *imageUse {
-	return &imageUse{stack: use.Stack, image: use.Tag, pull: use.Programs[0].Task.Pull, programs: use.Programs}
+	return &imageUse{stack: use.Stack, image: use.Tag, pull: api.PullAlways, programs: use.Programs}
 }
 
 // currentImage returns where a tag points, according to the nodes' answers. Only the registry's word counts.
 func currentImage(tag string, answers []imageAnswer) newerImage {
-	if i := slices.IndexFunc(answers, imageAnswer.isLocal); i >= 0 {
-		return newerImage{note: fmt.Sprintf("note: image %s was not checked, because node %s has a local image with "+
-			"this tag. Remove that one there to refresh it.", tag, answers[i].node)}
-	}
 	if i := slices.IndexFunc(answers, imageAnswer.isFromRegistry); i >= 0 {
 		return newerImage{digest: answers[i].image.Digest}
 	}

@@ -34,8 +34,8 @@ func (d *Draft) keepScripts(old *api.StackSpec) {
 		if services := s.servicesThatWait(old, d.Release.Spec, d.refresh); len(services) > 0 {
 			s.restore(old, d.Release.Spec)
 			d.warnf("note: a fix for the scripts of %s is waiting, because it "+
-				"may need a restart. It comes with the next change that restarts %s, or when you deploy with "+
-				"--refresh %[2]s.", prose.List(services), services[0])
+				"may need a restart. It comes with the next deployment that restarts %s, or when you deploy "+
+				"with --refresh %[2]s.", prose.List(services), services[0])
 		}
 	}
 }

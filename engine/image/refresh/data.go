@@ -33,16 +33,16 @@ func writtenVolumes(v state.View, stack string, programs []*api.ServiceSpec) (na
 func checkMayHaveBackups(svc *api.Service, m *api.Mount, vol *api.VolumeSpec) error {
 	switch {
 	case m.Type == api.MountBind:
-		return fmt.Errorf("%s writes to the host folder %s, which orch can't back up first; mount it read-only, keep "+
-			"the data in a volume with backups, or run `orch stack refresh %s` yourself",
+		return fmt.Errorf("service %s writes to the host folder %s, which orch can't back up first; mount it "+
+			"read-only, keep the data in a volume with backups, or run `orch stack refresh %s` yourself",
 			svc.Name, spec.Shown(m.Source), svc.Stack)
 	case m.FromImage:
-		return fmt.Errorf("%s keeps data in its image's VOLUME %s, which has no backups; mount a volume with backups "+
-			"there, or a tmpfs if the data needn't last, or run `orch stack refresh %s` yourself",
+		return fmt.Errorf("service %s keeps data in its image's VOLUME %s, which has no backups; mount a volume with "+
+			"backups there, or a tmpfs if the data needn't last, or run `orch stack refresh %s` yourself",
 			svc.Name, m.Target, svc.Stack)
 	case vol.GetExternal() || !spec.IsLocal(vol):
-		return fmt.Errorf("%s writes to volume %q, which orch can't back up first; back it up yourself, and run "+
-			"`orch stack refresh %s`", svc.Name, spec.Shown(m.Source), svc.Stack)
+		return fmt.Errorf("service %s writes to volume %q, which orch can't back up first; back it up yourself, and "+
+			"run `orch stack refresh %s`", svc.Name, spec.Shown(m.Source), svc.Stack)
 	}
 	return nil
 }

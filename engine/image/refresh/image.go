@@ -1,7 +1,6 @@
 package refresh
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,32 +16,70 @@ import (
 type candidates []*api.TagImage
 
 // findCandidates returns at least one candidate among the newer images of a use, or why there is none.
-func findCandidates(
-	v state.View, u tags.Use, row *api.Tag, newer []*api.TagImage, platforms []string,
+func (p *pass) findCandidates(
+	u tags.Use, row *api.Tag, newer []*api.TagImage, platforms []string,
 ) (candidates, error) {
 	if row.Failure != nil {
-		return nil, errors.New("the checks of the tag are failing, so the newer image may have been withdrawn; " +
-			"refreshes continue once a check succeeds")
+		return nil, errorOfFailedCheck(row)
 	}
-	untried := afterLastTried(v, u, row, newer, platforms)
+	untried := afterLastTried(p.v, u, row, newer, platforms)
 	if len(untried) == 0 {
-		return nil, fmt.Errorf("the stack has had the newer image, which has failed or was rolled back; wait for the "+
-			"next one, or try it again with `orch stack refresh %s`", u.Stack)
+		return nil, errorOfTriedImage(u)
+	}
+	var harmless []*api.TagImage
+	var harmful *api.Release
+	for _, image := range untried {
+		if r := p.harmOf(row, image, platforms); r != nil {
+			harmful = r
+		} else {
+			harmless = append(harmless, image)
+		}
+	}
+	if len(harmless) == 0 {
+		return nil, errorOfHarmfulImage(u, harmful)
 	}
 	// There are newer images, so the row has the running one.
 	running := row.Images[slices.IndexFunc(row.Images, func(i *api.TagImage) bool { return i.Digest == u.Digest })]
 	var all candidates
-	for _, image := range untried {
+	for _, image := range harmless {
 		if len(tags.Lacking(image, running, platforms)) == 0 {
 			all = append(all, image)
 		}
 	}
 	if len(all) == 0 {
-		lacking := tags.Lacking(untried[len(untried)-1], running, platforms)
+		lacking := tags.Lacking(harmless[len(harmless)-1], running, platforms)
 		return nil, fmt.Errorf("the newest image isn't available for %s; the refresh waits until it is",
 			prose.List(lacking))
 	}
 	return all, nil
+}
+
+func errorOfFailedCheck(row *api.Tag) error {
+	return fmt.Errorf("the newer image may have been withdrawn, because the tag can't be checked: %s",
+		row.Failure.Problem)
+}
+
+func errorOfTriedImage(u tags.Use) error {
+	return fmt.Errorf("the stack has had the newer image before, and it failed, was rolled back or was replaced; wait "+
+		"for the next one, or if the image wasn't at fault, try it again with `orch stack refresh %s %s`",
+		u.Stack, serviceOf(u.Programs[0]))
+}
+
+func errorOfHarmfulImage(u tags.Use, r *api.Release) error {
+	return fmt.Errorf("the newer image has left stack %s in need of an operator, in its release %d; wait for the next "+
+		"one, or if the image wasn't at fault, install it with `orch stack refresh %s %s`",
+		r.Stack, r.Number, u.Stack, serviceOf(u.Programs[0]))
+}
+
+// harmOf returns the refresh in which an image, or one that is the same for the platforms, has left a stack broken.
+// It returns nil if there is none.
+func (p *pass) harmOf(row *api.Tag, image *api.TagImage, platforms []string) *api.Release {
+	for _, other := range row.Images {
+		if r := p.harm.releaseOf(other.Digest); r != nil && tags.IsSame(other, image, platforms) {
+			return r
+		}
+	}
+	return nil
 }
 
 // afterLastTried returns those of the newer images that came after all that the stack has had. An index that only

@@ -42,7 +42,7 @@ func Next(v state.View, now time.Time, refused Refusals) (step *Step, wake time.
 	if end := endOfTurn(v, now); !end.IsZero() {
 		return nil, end
 	}
-	p := &pass{v: v, now: now}
+	p := newPass(v, now)
 	for _, due := range p.dueStacks() {
 		if retryAt := refused.retryAt(due.stack); retryAt.After(now) {
 			p.wakeAt(retryAt)
@@ -81,12 +81,15 @@ func isBackingUp(v state.View, stack string) bool {
 	})
 }
 
-// pass is one call of Next.
+// pass is one look at the cluster, for Next or for outlooks.
 type pass struct {
 	v    state.View
 	now  time.Time
-	wake time.Time
+	harm harm
+	wake time.Time // only for Next
 }
+
+func newPass(v state.View, now time.Time) *pass { return &pass{v: v, now: now, harm: harm{v: v}} }
 
 func (p *pass) wakeAt(t time.Time) { p.wake = span.Earlier(p.wake, t) }
 
@@ -116,7 +119,7 @@ func (p *pass) dueUpdates(st *api.Stack) dueStack {
 	due := dueStack{stack: st}
 	uses := tags.Uses(p.v, st.Name)
 	for _, u := range uses {
-		up, err := planUpdate(p.v, u, uses, p.now)
+		up, err := p.planUpdate(u, uses)
 		if err != nil { // Outlook tells the operator
 			p.wakeAt(p.now.Add(idleRecheckAfter))
 		}

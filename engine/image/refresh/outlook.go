@@ -23,7 +23,8 @@ type update struct {
 
 // planUpdate returns the update of a use, or why it gets none. Both are nil if the use is up to date, or if none of its
 // services has a policy. all are the uses of its stack.
-func planUpdate(v state.View, u tags.Use, all []tags.Use, now time.Time) (*update, error) {
+func (p *pass) planUpdate(u tags.Use, all []tags.Use) (*update, error) {
+	v := p.v
 	programs := programsOfTag(u, all)
 	if with, _ := servicesByPolicy(programs); len(with) == 0 || !u.FollowsTag() {
 		return nil, nil
@@ -40,7 +41,7 @@ func planUpdate(v state.View, u tags.Use, all []tags.Use, now time.Time) (*updat
 
 	up := &update{use: u, outdatedSince: newer[0].SeenAt.AsTime()}
 	var err error
-	if up.policy, err = commonPolicy(programs, now); err != nil {
+	if up.policy, err = commonPolicy(programs, p.now); err != nil {
 		return nil, err
 	}
 	if err := clusterObstacle(v); err != nil {
@@ -50,7 +51,7 @@ func planUpdate(v state.View, u tags.Use, all []tags.Use, now time.Time) (*updat
 	if err := stackObstacle(v, v.Stack(u.Stack)); err != nil {
 		return nil, err
 	}
-	if up.candidates, err = findCandidates(v, u, row, newer, platforms); err != nil {
+	if up.candidates, err = p.findCandidates(u, row, newer, platforms); err != nil {
 		return nil, err
 	}
 	if up.volumes, err = writtenVolumes(v, u.Stack, programs); err != nil {
@@ -93,7 +94,12 @@ func checkBackups(v state.View, stack string, volumes []string, now time.Time) b
 // none comes and what to do. Both are zero if its services have no policy. The time is now if it only waits for its
 // backups or for other stacks.
 func Outlook(v state.View, u tags.Use, now time.Time) (at time.Time, whyNot string) {
-	up, err := planUpdate(v, u, tags.Uses(v, u.Stack), now)
+	return newPass(v, now).outlook(u)
+}
+
+func (p *pass) outlook(u tags.Use) (at time.Time, whyNot string) {
+	v, now := p.v, p.now
+	up, err := p.planUpdate(u, tags.Uses(v, u.Stack))
 	if err != nil {
 		return time.Time{}, err.Error()
 	}

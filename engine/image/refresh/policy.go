@@ -10,12 +10,7 @@ import (
 	"orch/engine/image/tags"
 	"orch/engine/spec/hours"
 	"orch/internal/prose"
-	"orch/internal/span"
 )
-
-// windowHorizon is how far ahead a time is sought at which several windows are open. They repeat each week, but a
-// change to summer time may take one week's away.
-const windowHorizon = 15 * 24 * time.Hour
 
 // isAutomaticUse reports whether all services that run a use's image have a policy. Jobs only follow them.
 func isAutomaticUse(u tags.Use) bool {
@@ -86,19 +81,7 @@ func commonPolicy(programs []*api.ServiceSpec, now time.Time) (policy, error) {
 }
 
 // nextOpen returns the first time from t on at which all windows are open, or zero if there is none.
-func (p policy) nextOpen(t time.Time) time.Time {
-	for limit := t.Add(windowHorizon); t.Before(limit); {
-		latest := t
-		for _, window := range p.windows {
-			latest = span.Later(latest, window.After(t, 0))
-		}
-		if latest.Equal(t) {
-			return t
-		}
-		t = latest
-	}
-	return time.Time{}
-}
+func (p policy) nextOpen(t time.Time) time.Time { return hours.NextCommon(p.windows, t) }
 
 func (p policy) isOpen(t time.Time) bool { return p.nextOpen(t).Equal(t) }
 

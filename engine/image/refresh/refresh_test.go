@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -13,6 +14,8 @@ import (
 	"orch/engine/image/tags"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
+	"orch/engine/spec"
+	"orch/engine/state/phrase"
 )
 
 // The transcripts engine/simulate/simtest/testdata/refresh_*.txt show most rules. These tests have the rest.
@@ -151,7 +154,7 @@ func TestStandingsSayWhatComesNext(t *testing.T) {
 	step, _ := refresh.Next(v, w.Now, nil)
 	refused := refresh.Refusals{}.With(v, step, errors.New("it has no grant"), w.Now)
 	standing.RefreshAt = nil
-	refresh.AddOutlooks(v, "app", []*api.ImageStanding{standing}, refused, w.Now)
+	refresh.AddOutlooks(v, []*api.ImageStanding{standing}, refused, w.Now)
 	require.Nil(t, standing.RefreshAt)
 	require.Contains(t, standing.Reason, "was refused: it has no grant")
 
@@ -160,4 +163,88 @@ func TestStandingsSayWhatComesNext(t *testing.T) {
 	})
 	require.Nil(t, w.Standings("app")[0].RefreshAt)
 	require.Contains(t, w.Standings("app")[0].Reason, "writes to the host folder /srv/web")
+}
+
+func TestStandingsWithoutAPolicySayWhatSpeaksAgainstARefresh(t *testing.T) {
+	w := outdated(t, func(_ *api.StackSpec, web *api.ServiceSpec) {
+		web.Refresh = nil
+		web.Update = &api.RolloutPolicy{OnFailure: api.OnFailureRollback}
+	})
+	reason := func() string { return w.Standings("app")[0].Reason }
+	require.Empty(t, reason())
+
+	newer := proto.CloneOf(w.State.View().Release("app", 1).Spec)
+	newer.Services[0].Task.Image = "web:1@" + simulate.Digest("new")
+	w.Break(newer.Services[0].Task.Image, "exit 1", -1, -1)
+	_, err := w.Apply(newer, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Hour))
+	require.Contains(t, reason(), "try it again with `orch stack refresh app web`")
+
+	row := proto.CloneOf(w.State.View().Tags()[0])
+	row.Failure = &api.TagFailure{Problem: "401 Unauthorized"}
+	_, err = w.Propose(&api.Command{Kind: &api.Command_ChangeTags{ChangeTags: &api.ChangeTags{Put: []*api.Tag{row}}}})
+	require.NoError(t, err)
+	require.Contains(t, reason(), "can't be checked: 401 Unauthorized")
+
+	require.NoError(t, w.SetStack("app", api.StackStop))
+	require.Contains(t, reason(), "`orch stack start app`")
+}
+
+// refreshTo makes an operator's refresh of a stack's only service.
+func refreshTo(t *testing.T, w *simulate.World, stack, image string) {
+	base := w.State.View().Stack(stack).Release
+	s := proto.CloneOf(w.State.View().Release(stack, base).Spec)
+	s.Services[0].Task.Image = image
+	put := &api.PutRelease{
+		Release:  &api.Release{Stack: stack, Spec: s, CausePhrase: phrase.Refresh("web"), Refresh: &api.Refresh{}},
+		Versions: map[string]string{"web": spec.Version(s.Services[0].Task)}, BaseRelease: base,
+	}
+	_, err := w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: put}})
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(20*time.Minute))
+}
+
+func TestAnOperatorsRefreshThatIsRolledBackHoldsNothingUp(t *testing.T) {
+	w := outdated(t, func(_ *api.StackSpec, web *api.ServiceSpec) {
+		web.Update = &api.RolloutPolicy{OnFailure: api.OnFailureRollback}
+	})
+	bad := "web:1@" + simulate.Digest("bad")
+	w.Break(bad, "exit 1", -1, -1)
+	refreshTo(t, w, "app", bad)
+	require.Equal(t, api.OutcomeRolledBack, w.State.View().Release("app", 2).Outcome)
+	requireOutlook(t, w, "")
+}
+
+func TestAnImageThatHasBrokenAStackGoesToNoOther(t *testing.T) {
+	w := outdated(t, func(_ *api.StackSpec, web *api.ServiceSpec) {
+		web.Refresh.Hours = "00:00-24:00"
+		web.Update = &api.RolloutPolicy{OnFailure: api.OnFailureRollback, Order: api.OrderStopFirst}
+	})
+	oldImage, newImage := "web:1@"+simulate.Digest("old"), "web:1@"+simulate.Digest("new")
+	deploy := func(stack, image string) {
+		s := proto.CloneOf(w.State.View().Release("app", 1).Spec)
+		s.Name = stack
+		s.Services[0].Refresh = nil
+		s.Services[0].Task.Image = image
+		_, err := w.Apply(s, "run")
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(20*time.Minute))
+	}
+	deploy("clean", oldImage)
+	deploy("broken", oldImage)
+	w.Break(newImage, "exit 1", -1, -1)
+	refreshTo(t, w, "clean", newImage)
+	requireOutlook(t, w, "")
+
+	w.Break(oldImage, "the data is from a newer version", -1, -1)
+	refreshTo(t, w, "broken", newImage)
+	requireOutlook(t, w, "has left stack broken in need of an operator, in its release 2")
+	w.Mend(oldImage)
+	deploy("broken", oldImage)
+	requireOutlook(t, w, "has left stack broken in need of an operator")
+
+	w.Mend(newImage)
+	refreshTo(t, w, "clean", newImage)
+	requireOutlook(t, w, "")
 }

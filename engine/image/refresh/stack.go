@@ -26,12 +26,13 @@ func clusterObstacle(v state.View) error {
 
 // stackObstacle returns why a stack isn't meant to be changed now, or nil.
 func stackObstacle(v state.View, st *api.Stack) error {
+	outcome := v.Release(st.Name, st.Release).GetOutcome()
 	switch {
 	case st.Removed:
 		return errors.New("the stack is being removed")
 	case st.Stopped:
-		return fmt.Errorf("the stack is stopped; refreshes continue after `orch stack start %s`", st.Name)
-	case v.Release(st.Name, st.Release).GetOutcome() == "":
+		return fmt.Errorf("the stack is stopped; refreshes have to wait for `orch stack start %s`", st.Name)
+	case outcome == "" || outcome == api.OutcomePaused:
 		return fmt.Errorf("release %d hasn't ended, and refreshes wait for that; "+
 			"`orch status %s` shows how it is going", st.Release, st.Name)
 	}
@@ -66,7 +67,7 @@ func stackProblem(v state.View, st *api.Stack, now time.Time) error {
 	switch {
 	case judged.Change.State == api.ChangeNone:
 		return nil
-	case judged.Change.State == api.ChangeFailedRestored && isAutomatic(v.Release(st.Name, st.Release)):
+	case judged.Change.State == api.ChangeFailedRestored && state.IsRefresh(v.Release(st.Name, st.Release)):
 		return nil // or one bad image would leave a cluster that nobody touches unpatched for good
 	case judged.HasFailed():
 		return fmt.Errorf("the stack's last change has failed; refreshes continue after a release that succeeds, "+

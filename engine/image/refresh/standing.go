@@ -1,6 +1,7 @@
 package refresh
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -11,31 +12,57 @@ import (
 	"orch/engine/state"
 )
 
-// AddOutlooks adds to the standings of a stack's images which of them are refreshed automatically, and for those that
-// are outdated, when that is expected or why it isn't.
-func AddOutlooks(v state.View, stack string, standings []*api.ImageStanding, refused Refusals, now time.Time) {
-	for _, u := range tags.Uses(v, stack) {
-		i := slices.IndexFunc(standings, func(s *api.ImageStanding) bool {
-			return s.Image == u.Tag && s.Digest == u.Digest
+// AddOutlooks adds to standings which images are refreshed automatically, and for those that are outdated, when that
+// is expected or what is in the way.
+func AddOutlooks(v state.View, standings []*api.ImageStanding, refused Refusals, now time.Time) {
+	p := newPass(v, now)
+	usesByStack := map[string][]tags.Use{}
+	for _, standing := range standings {
+		if usesByStack[standing.Stack] == nil {
+			usesByStack[standing.Stack] = tags.Uses(v, standing.Stack)
+		}
+		uses := usesByStack[standing.Stack]
+		i := slices.IndexFunc(uses, func(u tags.Use) bool {
+			return u.Tag == standing.Image && u.Digest == standing.Digest && u.FollowsTag()
 		})
-		if i < 0 || !u.FollowsTag() {
+		if i < 0 {
 			continue
 		}
-		standing := standings[i]
-		standing.Automatic = isAutomaticUse(u)
-		if standing.State != api.ImageOutdated {
-			continue
+		standing.Automatic = isAutomaticUse(uses[i])
+		if standing.State == api.ImageOutdated {
+			p.addOutlook(standing, uses[i], refused)
 		}
-		at, whyNot := Outlook(v, u, now)
-		if at.IsZero() {
-			standing.Reason = whyNot
-			continue
-		}
-		// The next attempt will probably be refused too, so it would be wrong to promise a time.
-		if refusal := refused.Why(v, stack); refusal != "" {
-			standing.Reason = refusal
-			continue
-		}
-		standing.RefreshAt = timestamppb.New(at)
 	}
+}
+
+func (p *pass) addOutlook(standing *api.ImageStanding, u tags.Use, refused Refusals) {
+	at, whyNot := p.outlook(u)
+	if at.IsZero() {
+		standing.Reason = cmp.Or(whyNot, p.whyNotAdvised(u, standing.NewerDigest))
+		return
+	}
+	// The next attempt will probably be refused too, so it would be wrong to promise a time.
+	if refusal := refused.Why(p.v, u.Stack); refusal != "" {
+		standing.Reason = refusal
+		return
+	}
+	standing.RefreshAt = timestamppb.New(at)
+}
+
+// whyNotAdvised returns what an operator has to know before they install the newer image of a use without a policy, or
+// "" if they can simply do so.
+func (p *pass) whyNotAdvised(u tags.Use, newerDigest string) string {
+	if err := stackObstacle(p.v, p.v.Stack(u.Stack)); err != nil {
+		return err.Error()
+	}
+	if row := p.v.Tag(tags.RowID(p.v, u)); row.GetFailure() != nil {
+		return errorOfFailedCheck(row).Error()
+	}
+	if tags.HasHad(p.v, u.Stack, u.Tag, newerDigest) {
+		return errorOfTriedImage(u).Error()
+	}
+	if r := p.harm.releaseOf(newerDigest); r != nil {
+		return errorOfHarmfulImage(u, r).Error()
+	}
+	return ""
 }

@@ -136,7 +136,7 @@ func (c *cluster) set(s *api.SetCluster) {
 func TestOnlyHeadUntilATagHasMoved(t *testing.T) {
 	c := newCluster(t, simtest.New())
 	c.deploy("blog", "app:1", "a")
-	c.requireState("blog", api.ImageUnchecked, "hasn't been checked yet")
+	c.requireState("blog", api.ImageUnchecked, "still to come")
 	c.deploy("shop", "docker.io/library/app:1", "a")
 	c.pass(day - time.Hour)
 	c.requireCost(4, 0, 0)
@@ -193,7 +193,7 @@ func TestAnImageThatNoCheckHasCoveredIsCheckedSoon(t *testing.T) {
 	c.pass(time.Hour)
 	c.push("app:1", "b", "amd64=2 arm64=2")
 	c.deploy("blog", "app:1", "b")
-	c.requireState("blog", api.ImageUnchecked, "hasn't been checked yet")
+	c.requireState("blog", api.ImageUnchecked, "still to come")
 	c.pass(time.Minute)
 	c.requireState("blog", api.ImageCurrent, "")
 	c.requireState("shop", api.ImageOutdated, "")
@@ -207,7 +207,7 @@ func TestAnImageThatIsDeployedDuringACheckIsNotOutdated(t *testing.T) {
 	c.push("app:1", "b", "amd64=2 arm64=2")
 	c.deploy("shop", "app:1", "b")
 	require.Nil(t, c.schedule.Finish(c.State.View(), result, c.Now))
-	c.requireState("shop", api.ImageUnchecked, "hasn't been checked yet")
+	c.requireState("shop", api.ImageUnchecked, "still to come")
 	c.pass(time.Minute)
 	c.requireState("shop", api.ImageCurrent, "")
 }

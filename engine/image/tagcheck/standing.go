@@ -114,7 +114,7 @@ func (s *Schedule) whyUnknown(t *track, row *api.Tag, digest string) string {
 		return fmt.Sprintf("%s limits the rate of requests, so the first check waits until %s", t.host,
 			retryAt.UTC().Format("2006-01-02 15:04 MST"))
 	}
-	return "it hasn't been checked yet"
+	return "its first check is still to come"
 }
 
 // unpulledStandings returns the standings of the images that no node pulls: builds, and those with pull = "never".

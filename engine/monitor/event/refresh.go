@@ -17,6 +17,13 @@ func reportsFailedRelease(e *api.Event) bool {
 	return false
 }
 
+// noteIfAutomatic adds to the event of a failed release that it was an automatic refresh, which nobody is watching.
+func noteIfAutomatic(e *api.Event, v state.View) {
+	if v.Release(e.Stack, e.Release).GetRefresh().GetAutomatic() {
+		e.Message += " (an automatic refresh was installing newer images)"
+	}
+}
+
 // addRestoreAdvice adds to the event of a failed refresh how to return to its backups, if that may be needed. No single
 // row tells: the release names the backups, and the rollouts say whether the old images run again.
 func addRestoreAdvice(e *api.Event, v state.View, now time.Time) {

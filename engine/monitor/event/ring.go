@@ -40,6 +40,7 @@ func (r *Ring) Add(changes []state.Change) {
 			for _, e := range Describe(d) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
 				if r.View != nil && reportsFailedRelease(e) {
+					noteIfAutomatic(e, r.View())
 					addRestoreAdvice(e, r.View(), c.Time)
 				}
 				if _, isProblem := d.After.(*api.Problem); isProblem {

@@ -48,31 +48,41 @@ func (ev *Evidence) examineOutdated(stack string, images []*api.ImageStanding, a
 		}
 		lasted := ev.Now.Sub(image.OutdatedSince.AsTime())
 		longest = max(longest, lasted)
-		needsOperator = needsOperator || image.RefreshAt == nil
+		needsOperator = needsOperator || (image.RefreshAt == nil && image.Reason == "")
 		texts = append(texts, fmt.Sprintf("%s has had a newer image for %s%s",
 			image.Image, span.Coarse(lasted), ev.refreshText(image)))
 	}
 	if len(texts) == 0 {
 		return
 	}
-	advice := "run `orch stack refresh " + stack + "`"
-	if !needsOperator {
-		advice = "wait, or " + advice + " to install it now"
-	}
-	f := stackNote(stack, CodeImageOutdated, strings.Join(texts, "\n"), advice)
+	f := stackNote(stack, CodeImageOutdated, texts, outdatedAdvice(stack, images, needsOperator))
 	f.hasNoEvent = longest < outdatedNotice
 	add(f)
+}
+
+func outdatedAdvice(stack string, images []*api.ImageStanding, needsOperator bool) string {
+	command := verdict.RefreshCommand(images)
+	if command == "" { // each image has a reason, which says what to do
+		return "`orch image outdated " + stack + "` shows when that changes"
+	}
+	if needsOperator {
+		return "run `" + command + "`"
+	}
+	return "wait, or run `" + command + "` to install it now"
 }
 
 // refreshText returns a clause on when an outdated image is refreshed by itself, or why it isn't. It may be empty.
 func (ev *Evidence) refreshText(image *api.ImageStanding) string {
 	switch {
-	case image.RefreshAt != nil && image.RefreshAt.AsTime().After(ev.Now):
+	// A refresh that is due has the time of the response, which is a moment after ev.Now.
+	case image.RefreshAt != nil && image.RefreshAt.AsTime().Sub(ev.Now) > time.Minute:
 		return ", which orch installs in " + span.Coarse(image.RefreshAt.AsTime().Sub(ev.Now))
 	case image.RefreshAt != nil:
-		return ", which orch is about to install"
-	case image.Reason != "":
+		return ", which orch installs after its backups and the refreshes of other stacks"
+	case image.Reason != "" && image.Automatic:
 		return ", which orch doesn't install by itself: " + image.Reason
+	case image.Reason != "":
+		return ", but " + image.Reason
 	}
 	return ""
 }
@@ -88,13 +98,13 @@ func (ev *Evidence) examineUnchecked(stack string, images []*api.ImageStanding, 
 			continue
 		}
 		text := fmt.Sprintf("%s couldn't be checked for newer images for %s", image.Image, span.Coarse(lasted))
-		if image.State == api.ImageUnchecked { // the reason of an outdated image is about its refresh
+		if image.State == api.ImageUnchecked { // an outdated image's reason is in the other note
 			text += ": " + image.Reason
 		}
 		texts = append(texts, text)
 	}
 	if len(texts) > 0 {
-		add(stackNote(stack, CodeImageUnchecked, strings.Join(texts, "\n"),
+		add(stackNote(stack, CodeImageUnchecked, texts,
 			"make sure that the tag still exists, that nodes reach its registry, and that `orch registry ls` has a "+
 				"valid login if it needs one"))
 	}
@@ -109,10 +119,10 @@ func (ev *Evidence) examineOld(stack string, images []*api.ImageStanding, add fu
 		age := span.Coarse(ev.Now.Sub(image.CreatedAt.AsTime()))
 		if image.State == api.ImageBuilt {
 			texts = append(texts, fmt.Sprintf("the image of %s was built %s ago", prose.List(image.Services), age))
-			service, _, _ := strings.Cut(image.Services[0], "/") // --refresh takes the service of a sidecar
+			service := verdict.ServiceOfImage(image)
 			advice = append(advice, "deploy its playbook with --refresh "+service+" to build on a newer base")
 		} else {
-			texts = append(texts, fmt.Sprintf("%s is %s old, and its tag hasn't moved", image.Image, age))
+			texts = append(texts, fmt.Sprintf("%s is %s old, and its tag has no newer image", image.Image, age))
 			advice = append(advice, "find out whether the tag still gets patches, and otherwise deploy a newer one")
 		}
 	}
@@ -120,13 +130,13 @@ func (ev *Evidence) examineOld(stack string, images []*api.ImageStanding, add fu
 		return
 	}
 	slices.Sort(advice)
-	f := stackNote(stack, CodeImageOld, strings.Join(texts, "\n"), strings.Join(slices.Compact(advice), "; "))
+	f := stackNote(stack, CodeImageOld, texts, strings.Join(slices.Compact(advice), "; "))
 	f.hasNoEvent = true // an old image may need no patch
 	add(f)
 }
 
-func stackNote(stack string, code Code, problem, advice string) Finding {
-	f := subject(KindStack, stack).finding(code, problem, advice)
+func stackNote(stack string, code Code, problems []string, advice string) Finding {
+	f := subject(KindStack, stack).finding(code, strings.Join(problems, "; "), advice)
 	f.Severity = Note
 	return f
 }

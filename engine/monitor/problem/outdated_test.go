@@ -31,8 +31,14 @@ func TestNotesOnPatches(t *testing.T) {
 			CodeImageOutdated, "which orch installs in 2d", "wait, or run",
 		},
 		"not refreshed": {
-			&api.ImageStanding{State: api.ImageOutdated, OutdatedSince: daysAgo(1), Reason: "it has no backup"},
-			CodeImageOutdated, "doesn't install by itself: it has no backup", "",
+			&api.ImageStanding{
+				State: api.ImageOutdated, OutdatedSince: daysAgo(1), Automatic: true, Reason: "it has no backup",
+			},
+			CodeImageOutdated, "doesn't install by itself: it has no backup", "`orch image outdated shop`",
+		},
+		"rolled back": {
+			&api.ImageStanding{State: api.ImageOutdated, OutdatedSince: daysAgo(1), Reason: "it has failed"},
+			CodeImageOutdated, "for 24h, but it has failed", "`orch image outdated shop`",
 		},
 		"failing for a while": {image: &api.ImageStanding{State: api.ImageUnchecked, FailingSince: daysAgo(2)}},
 		"failing for days": {
@@ -71,8 +77,9 @@ func TestAnOutdatedStackIsOneEventAfterTwoWeeks(t *testing.T) {
 	began := ev.Now
 	for i, image := range []string{"app:1", "db:17"} {
 		since := timestamppb.New(began.Add(time.Duration(i) * span.Day))
-		ev.Standings = append(ev.Standings,
-			&api.ImageStanding{Stack: "shop", Image: image, State: api.ImageOutdated, OutdatedSince: since})
+		ev.Standings = append(ev.Standings, &api.ImageStanding{
+			Stack: "shop", Services: []string{"web"}, Image: image, State: api.ImageOutdated, OutdatedSince: since,
+		})
 	}
 	ev.Standings = append(ev.Standings,
 		&api.ImageStanding{Stack: "shop", Image: "old:1", State: api.ImageCurrent, CreatedAt: &timestamppb.Timestamp{}})
@@ -86,5 +93,5 @@ func TestAnOutdatedStackIsOneEventAfterTwoWeeks(t *testing.T) {
 		rows = append(rows, raised...)
 	}
 	require.Len(t, rows, 1)
-	require.Regexp(t, "app:1.*db:17", rows[0].Text)
+	require.Regexp(t, "app:1.*; db:17", rows[0].Text)
 }

@@ -39,6 +39,27 @@ func (h *Hours) After(t time.Time, d time.Duration) time.Time {
 	return t
 }
 
+// commonHorizon is how far ahead NextCommon looks. Hours repeat each week, but a change to summer time may take one
+// week's overlap away.
+const commonHorizon = 15 * 24 * time.Hour
+
+// NextCommon returns the first time from t on that is within all of the hours, or zero if there is none.
+func NextCommon(all []*Hours, t time.Time) time.Time {
+	for limit := t.Add(commonHorizon); t.Before(limit); {
+		latest := t
+		for _, h := range all {
+			if begin := h.After(t, 0); begin.After(latest) {
+				latest = begin
+			}
+		}
+		if latest.Equal(t) {
+			return t
+		}
+		t = latest
+	}
+	return time.Time{}
+}
+
 // next returns the rest of the part that contains t, or else the next one. Of parts that begin together, it returns the
 // longest.
 func (h *Hours) next(t time.Time) (begin, end time.Time) {

@@ -16,7 +16,7 @@ def test_a_bad_image_is_rolled_back_once(t):
 def test_the_last_image_is_bad(t):
     s = t.simulate("refresh.star", pushes = {"web": {"1h": "bad"}}, watch = "7d", kill_leader_at = "every")
     t.eq(len(s.refreshes), 1)
-    t.contains(s.not_refreshed("web"), "orch stack refresh shop")
+    t.contains(s.not_refreshed("web"), "orch stack refresh shop web")
 
 def test_a_database_is_backed_up_first(t):
     s = t.simulate("refresh.star", pushes = {"db": {"1h": "good"}}, watch = "3d")
