@@ -283,6 +283,15 @@ func (f *fleet) noteEnd(v state.View, r *api.Release) {
 		pushes := f.good[spec.WithoutDigest(svc.Task.Image)]
 		firstNewer := slices.IndexFunc(pushes, f.pushedAt[oldDigest].Before)
 		policy := fmt.Sprintf("%q after %s", svc.Refresh.Hours, span.Coarse(svc.Refresh.MinAge.AsDuration()))
+		if hasRollbackSince(v, r.Stack, pushes[firstNewer]) {
+			policy += " with a rollback"
+		}
 		f.longest[policy] = max(f.longest[policy], f.Now.Sub(pushes[firstNewer]).Round(time.Hour))
 	}
+}
+
+func hasRollbackSince(v state.View, stack string, since time.Time) bool {
+	return slices.ContainsFunc(v.Releases(stack), func(r *api.Release) bool {
+		return r.Outcome == api.OutcomeRolledBack && r.CreatedAt.AsTime().After(since)
+	})
 }
