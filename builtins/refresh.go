@@ -116,9 +116,14 @@ func (b *stackBuilder) warnIfTagIsHeldBack(s *api.ServiceSpec, image string) {
 		if other.Mode == api.ModeJob || !slices.Contains(imagesWithTags(other), image) {
 			continue
 		}
-		if other.Refresh == nil || areDisjoint(s.Refresh.Hours, other.Refresh.Hours) {
+		if other.Refresh == nil {
 			b.warn(s.Origin, "service %q is never refreshed by itself, because %q runs %s too, and a tag moves for "+
 				"the whole stack: give both the same refresh", s.Name, other.Name, image)
+			return
+		}
+		if areDisjoint(s.Refresh.Hours, other.Refresh.Hours) {
+			b.warn(s.Origin, "service %q is never refreshed by itself, because %q runs %s too, and their hours "+
+				"don't overlap: give both the same refresh", s.Name, other.Name, image)
 			return
 		}
 	}

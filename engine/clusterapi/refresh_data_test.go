@@ -182,27 +182,30 @@ func TestTheDataOfAnImagesVolumeIsWarnedOf(t *testing.T) {
 	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "db:latest may now be another major version")
 }
 
-func TestTheWayBackFromARefreshReplaysAHistory(t *testing.T) {
+func TestTheWayBackFromARefreshSparesAnArchiveThatWorks(t *testing.T) {
 	d := newRefreshDesk(t)
+	d.playbook.Services = d.playbook.Services[1:]
 	d.withBackups()
-	history := &api.HistorySpec{Of: "data", Spans: []string{"spans"}, Replay: []string{"replay"}}
 	backup := proto.CloneOf(d.playbook.Volumes[0].Backup)
-	backup.Service = "check"
-	d.playbook.Volumes = append(d.playbook.Volumes, &api.VolumeSpec{Name: "log", History: history, Backup: backup})
-	archive := spec.Find(d.playbook.Services, "check")
-	archive.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "log", Target: "/log"}}
+	backup.Service = "db-archive"
+	d.playbook.Volumes = append(d.playbook.Volumes, &api.VolumeSpec{Name: "log", Backup: backup})
+	archive := spec.Find(d.playbook.Services, "web") // it becomes what postgres() declares
+	archive.Name = "db-archive"
+	archive.Task.Command = []string{"/opt/orch/archive/receive.sh"}
+	archive.Task.Env = map[string]string{"ORCH_PG_ARCHIVE": "/data"}
+	archive.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "log", Target: "/data"}}
 	archive.Update.Order = api.OrderStopFirst
 	d.redeploy()
 
 	backups := []*api.RefreshBackup{{Volume: "s/log", Id: "11111111"}, {Volume: "s/data", Id: "22222222"}}
 	refresh, err := (&draft.Builder{View: d.View}).Refresh(t.Context(), "s", draft.RefreshOptions{
-		Images: []string{"db:1@sha256:2"}, Record: &api.Refresh{Backups: backups},
+		Images: []string{"db:1@sha256:2", "web:1@sha256:2"}, Record: &api.Refresh{Backups: backups},
 	})
 	require.NoError(t, err)
 	d.world.Break("db:1@sha256:1", "the data is from a newer version", -1, -1)
 	d.world.Break("db:1@sha256:2", "exit 1", -1, -1)
 	d.commit(refresh.Command("orch"))
 	require.NoError(t, d.world.Advance(time.Hour))
-	require.Regexp(t, "restore s/data --backup 22222222.*rollback s 1.*`orch volume restore s --at '2030-", d.doctor())
+	require.Regexp(t, "restore s/data --backup 22222222.*rollback s 1.*the archive keeps the later commits", d.doctor())
 	require.NotContains(t, d.doctor(), "restore s/log")
 }

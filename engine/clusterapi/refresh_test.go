@@ -149,10 +149,14 @@ func TestAnImageThatWasRolledBackIsRemembered(t *testing.T) {
 	d.push("db:1", 2)
 	plan, err := d.tryRefresh(&api.RefreshStackRequest{DryRun: true})
 	require.NoError(t, err)
-	require.Contains(t, strings.Join(plan.Warnings, "\n"), "has had this image of db:1 before")
+	require.Contains(t, strings.Join(plan.Warnings, "\n"), "db:1 is one that the stack has tried")
+	d.stack = proto.CloneOf(d.playbook)
+	preview, err := d.Plan(t.Context(), connect.NewRequest(&api.PlanRequest{Bundle: &api.Bundle{}}))
+	require.NoError(t, err)
+	require.Contains(t, preview.Msg.String(), "an image that the stack has tried before")
 	d.stack = proto.CloneOf(d.playbook)
 	deployment := d.apply(&api.ApplyRequest{Refresh: []string{"db"}})
-	require.Contains(t, strings.Join(deployment.Warnings, "\n"), "has had this image of db:1 before")
+	require.Contains(t, strings.Join(deployment.Warnings, "\n"), "db:1 is one that the stack has tried")
 }
 
 func TestARefreshKeepsScalesAndADeploymentStillAsks(t *testing.T) {

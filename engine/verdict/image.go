@@ -24,33 +24,46 @@ func IsOldImage(image *api.ImageStanding, now time.Time) bool {
 // images are the stack's. It leaves out those whose standing has a reason: such an image may have failed already, or
 // lack a backup, and the reason has its own advice.
 func RefreshCommand(images []*api.ImageStanding) string {
-	var stack string
-	var services []string
-	hasExceptions := false
+	var advised []*api.ImageStanding
+	var excepted []string // services
 	for _, image := range images {
-		if image.State != api.ImageOutdated {
-			continue
+		if image.State == api.ImageOutdated && image.Reason == "" {
+			advised = append(advised, image)
+		} else if image.State == api.ImageOutdated {
+			excepted = append(excepted, servicesOfImage(image)...)
 		}
-		if image.Reason != "" {
-			hasExceptions = true
-			continue
-		}
-		stack = image.Stack
-		services = append(services, ServiceOfImage(image))
 	}
-	if stack == "" {
+	if len(advised) == 0 {
 		return ""
 	}
-	if !hasExceptions {
-		return "orch stack refresh " + stack
+	command := "orch stack refresh " + advised[0].Stack
+	if len(excepted) == 0 {
+		return command
 	}
-	slices.Sort(services)
-	return "orch stack refresh " + stack + " " + strings.Join(slices.Compact(services), " ")
+	// A service's name stands for all of its tags, including those of its sidecars.
+	isSafe := func(service string) bool { return !slices.Contains(excepted, service) }
+	var names []string
+	for _, image := range advised {
+		services := servicesOfImage(image)
+		if i := slices.IndexFunc(services, isSafe); i >= 0 {
+			names = append(names, services[i])
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return command + " " + strings.Join(slices.Compact(names), " ")
 }
 
 // ServiceOfImage returns the name of a service that runs an image, itself or in a sidecar. Commands that update an
 // image take that name.
-func ServiceOfImage(image *api.ImageStanding) string {
-	service, _, _ := strings.Cut(image.Services[0], "/")
-	return service
+func ServiceOfImage(image *api.ImageStanding) string { return servicesOfImage(image)[0] }
+
+func servicesOfImage(image *api.ImageStanding) (names []string) {
+	for _, program := range image.Services {
+		service, _, _ := strings.Cut(program, "/")
+		names = append(names, service)
+	}
+	return names
 }

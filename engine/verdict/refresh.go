@@ -10,7 +10,6 @@ import (
 	"orch/engine/spec"
 	"orch/internal/prose"
 	"orch/internal/shellwords"
-	"orch/internal/span"
 )
 
 // A new image may change its data so that the old one no longer starts. The rollback of a refresh then fails as well,
@@ -41,18 +40,13 @@ func RestoreAdvice(s *api.StackStatus, releases []*api.Release) string {
 	if len(refresh.GetRefresh().GetBackups()) == 0 || lastGood == 0 || !MayNeedRestore(s) {
 		return ""
 	}
-	var services, ids, restores []string
-	hasHistory := false
-	histories := spec.Histories(refresh.Spec)
+	var services, ids, restores, volumes []string
 	for _, backup := range refresh.Refresh.Backups {
 		writers := strandedWriters(s, refresh, backup.Volume)
-		// A history has the commits that its database's backup lacks, so it must stay as it is.
-		isHistory := func(h spec.History) bool { return api.VolumeID(s.Stack, h.Volume) == backup.Volume }
-		if len(writers) == 0 || slices.ContainsFunc(histories, isHistory) {
+		if len(writers) == 0 {
 			continue
 		}
-		isItsHistory := func(h spec.History) bool { return api.VolumeID(s.Stack, h.Of) == backup.Volume }
-		hasHistory = hasHistory || slices.ContainsFunc(histories, isItsHistory)
+		volumes = append(volumes, backup.Volume)
 		id := (&api.Backup{Id: backup.Id}).ShortID()
 		services = append(services, writers...)
 		ids = append(ids, id)
@@ -69,27 +63,20 @@ func RestoreAdvice(s *api.StackStatus, releases []*api.Release) string {
 	}
 	// The stack is stopped first, because no volume is restored while a rollout waits for an operator, and because a
 	// service that is still on the new image would change the restored data again. The rollback starts the stack.
-	advice := fmt.Sprintf("if the old image of %s doesn't start on the data that the new one has left, return to %s from "+
-		"before the refresh, which drops what was written since: run `orch stack stop %s`, then %s, then "+
+	advice := fmt.Sprintf("if the old image of %s doesn't start on the data that the new one has left, return to %s "+
+		"from before the refresh, which drops what was written since: run `orch stack stop %s`, then %s, then "+
 		"`orch stack rollback %[3]s %[5]d`",
 		prose.List(slices.Compact(services)), backups, s.Stack, strings.Join(restores, ", then "), lastGood)
-	if hasHistory {
-		at := failedAt(s, refresh).UTC().Format(time.DateTime + " MST")
-		advice += fmt.Sprintf("; to get the later commits back from the archive, then run "+
-			"`orch volume restore %s --at %s`", s.Stack, shellwords.Quote(at))
+	keepsLaterCommits := func(h spec.History) bool {
+		isRestored := func(name string) bool { return slices.Contains(volumes, api.VolumeID(s.Stack, name)) }
+		return h.Commands == nil && isRestored(h.Of) && !isRestored(h.Volume)
+	}
+	// The archive of postgres() notices that its database lacks commits, and its warning has the command for them.
+	if slices.ContainsFunc(spec.Histories(refresh.Spec), keepsLaterCommits) {
+		advice += "; the archive keeps the later commits, and `orch doctor` soon says how to get them back, which " +
+			"drops what clients write until then"
 	}
 	return advice
-}
-
-// failedAt returns when the last rollout of a refresh ended or paused. Its database has had no commit since.
-func failedAt(s *api.StackStatus, refresh *api.Release) time.Time {
-	at := refresh.CreatedAt.AsTime()
-	for _, svc := range s.Services {
-		if svc.Rollout.GetRelease() == refresh.Number {
-			at = span.Later(at, svc.Rollout.EndedAt.AsTime())
-		}
-	}
-	return at
 }
 
 // strandedWriters returns the services that a refresh has changed, that write to a volume, and that haven't returned to

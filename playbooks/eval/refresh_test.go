@@ -18,7 +18,7 @@ def saved(): return mount(volume("data", backup = backup("offsite")), "/data")
 		`app("a"), app("b", None, image = "app:2")`:          "",
 		`app("a", mounts = [saved()])`:                       "",
 		`app("a"), app("b", None)`:                           `because "b" runs app:1 too`,
-		`app("a"), app("b", "05:00-06:00")`:                  `because "b" runs app:1 too`,
+		`app("a"), app("b", "05:00-06:00")`:                  "their hours don't overlap",
 		`app("a", mounts = [mount("files", "/files")])`:      `its volume "files" has no backup`,
 		`app("a", mounts = [bind("/srv/a", "/files")])`:      "can't back up its host folder /srv/a",
 		`app("a", image = "app:stable", mounts = [saved()])`: "names no version",

@@ -45,6 +45,6 @@ func TestAStackIsRefreshed(t *testing.T) {
 	c.Orch("rollback", "shop")
 	e2e.Says(t, c.Orch("deploy", path), "release 3 is unchanged")
 	runs("first")
-	e2e.Says(t, c.Orch("stack", "refresh", "shop", "--dry-run"), "has had this image")
+	e2e.Says(t, c.Orch("stack", "refresh", "shop", "--dry-run"), "the stack has tried before")
 	c.Orch("down")
 }

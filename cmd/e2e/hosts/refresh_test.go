@@ -140,7 +140,7 @@ func TestPatchesArriveByThemselves(t *testing.T) {
 	w.Whole()
 	p.awaitChecks()
 	require.Len(t, p.outcomes(), 3)
-	e2e.Says(t, w.Orch(first, "image", "outdated"), "outdated", "The stack has had")
+	e2e.Says(t, w.Orch(first, "image", "outdated"), "outdated", "The stack has tried")
 
 	t.Log("the next good one arrives again")
 	p.push("v4", "", "v4")

@@ -26,7 +26,10 @@ func TestNotesOnImages(t *testing.T) {
 			Stack: "shop", Image: "c:1", Services: []string{"c/proxy"}, State: api.ImageOutdated,
 			CreatedAt: daysAgo(200), RefreshAt: daysAgo(0),
 		},
-		{Stack: "shop", Image: "d:1", State: api.ImageOutdated, FailingSince: daysAgo(4), Reason: "it says 404"},
+		{
+			Stack: "shop", Image: "d:1", Services: []string{"d"}, State: api.ImageOutdated,
+			FailingSince: daysAgo(4), Reason: "it says 404",
+		},
 		{Stack: "wiki", Image: "e:1", Services: []string{"e"}, State: api.ImageOutdated},
 	}, now)
 	require.Equal(t, strings.Fields(`

@@ -66,16 +66,6 @@ func (d *Draft) installImage(v state.View, use tags.Use, digest string) {
 	d.warnIfTriedBefore(v, use.Tag, digest)
 }
 
-// warnIfTriedBefore warns if the stack has had the image that a tag now resolves to, and no longer runs it.
-func (d *Draft) warnIfTriedBefore(v state.View, tag, digest string) {
-	stack := d.Release.Stack
-	isRunning := func(use tags.Use) bool { return use.Tag == tag && use.Digest == digest }
-	if tags.HasHad(v, stack, tag, digest) && !slices.ContainsFunc(tags.Uses(v, stack), isRunning) {
-		d.warnf("warning: the stack has had this image of %s before, and it failed, was rolled back or was replaced: "+
-			"`orch stack releases %s` shows the recent releases.", tag, stack)
-	}
-}
-
 // findTargets returns the digest that each tag of a refresh is to have.
 func (b *Builder) findTargets(ctx context.Context, plan *refreshPlan) map[string]newerImage {
 	targets := map[string]newerImage{}

@@ -4,7 +4,7 @@
 // Both go through the same questions for each tag of a stack, in this order:
 //
 //   - policy.go: do all of its services ask for refreshes, and when are their windows open?
-//   - image.go: which newer image may the stack get, and from when? harm.go knows those that have broken other stacks.
+//   - image.go: which newer image may the stack get, and from when?
 //   - stack.go: is the stack in a state to be changed?
 //   - data.go: which volumes need a fresh backup first?
 package refresh

@@ -60,22 +60,28 @@ func errorOfFailedCheck(row *api.Tag) error {
 }
 
 func errorOfTriedImage(u tags.Use) error {
-	return fmt.Errorf("the stack has had the newer image before, and it failed, was rolled back or was replaced; wait "+
+	return fmt.Errorf("the stack has tried the newer image, and it failed, was rolled back or was replaced; wait "+
 		"for the next one, or if the image wasn't at fault, try it again with `orch stack refresh %s %s`",
-		u.Stack, serviceOf(u.Programs[0]))
+		u.Stack, mainService(u))
 }
 
 func errorOfHarmfulImage(u tags.Use, r *api.Release) error {
 	return fmt.Errorf("the newer image has left stack %s in need of an operator, in its release %d; wait for the next "+
 		"one, or if the image wasn't at fault, install it with `orch stack refresh %s %s`",
-		r.Stack, r.Number, u.Stack, serviceOf(u.Programs[0]))
+		r.Stack, r.Number, u.Stack, mainService(u))
+}
+
+// mainService returns the name by which an operator knows a use: that of a service, unless only jobs have the image.
+func mainService(u tags.Use) string {
+	i := slices.IndexFunc(u.Programs, func(program *api.ServiceSpec) bool { return !isJob(program) })
+	return serviceOf(u.Programs[max(i, 0)])
 }
 
 // harmOf returns the refresh in which an image, or one that is the same for the platforms, has left a stack broken.
 // It returns nil if there is none.
 func (p *pass) harmOf(row *api.Tag, image *api.TagImage, platforms []string) *api.Release {
 	for _, other := range row.Images {
-		if r := p.harm.releaseOf(other.Digest); r != nil && tags.IsSame(other, image, platforms) {
+		if r := p.harm.ReleaseOf(other.Digest); r != nil && tags.IsSame(other, image, platforms) {
 			return r
 		}
 	}

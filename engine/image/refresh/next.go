@@ -85,11 +85,13 @@ func isBackingUp(v state.View, stack string) bool {
 type pass struct {
 	v    state.View
 	now  time.Time
-	harm harm
+	harm tags.Harm
 	wake time.Time // only for Next
 }
 
-func newPass(v state.View, now time.Time) *pass { return &pass{v: v, now: now, harm: harm{v: v}} }
+func newPass(v state.View, now time.Time) *pass {
+	return &pass{v: v, now: now, harm: tags.Harm{View: v}}
+}
 
 func (p *pass) wakeAt(t time.Time) { p.wake = span.Earlier(p.wake, t) }
 

@@ -61,7 +61,7 @@ func (p *pass) whyNotAdvised(u tags.Use, newerDigest string) string {
 	if tags.HasHad(p.v, u.Stack, u.Tag, newerDigest) {
 		return errorOfTriedImage(u).Error()
 	}
-	if r := p.harm.releaseOf(newerDigest); r != nil {
+	if r := p.harm.ReleaseOf(newerDigest); r != nil {
 		return errorOfHarmfulImage(u, r).Error()
 	}
 	return ""

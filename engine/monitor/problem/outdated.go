@@ -62,8 +62,8 @@ func (ev *Evidence) examineOutdated(stack string, images []*api.ImageStanding, a
 
 func outdatedAdvice(stack string, images []*api.ImageStanding, needsOperator bool) string {
 	command := verdict.RefreshCommand(images)
-	if command == "" { // each image has a reason, which says what to do
-		return "`orch image outdated " + stack + "` shows when that changes"
+	if command == "" { // the reasons say what to do
+		return "`orch image outdated " + stack + "` shows more"
 	}
 	if needsOperator {
 		return "run `" + command + "`"

@@ -1,4 +1,4 @@
-package refresh
+package tags
 
 import (
 	"strings"
@@ -8,17 +8,17 @@ import (
 	"orch/engine/state"
 )
 
-// harm knows the images that have left a stack broken, so that no other stack gets them by itself. It reads the
-// releases of all stacks when it is first asked, which is rare in a cluster that is up to date.
-type harm struct {
-	v        state.View
+// Harm knows the images whose refresh has left a stack broken. It reads the releases of all stacks when it is first
+// asked, which is rare in a cluster that is up to date.
+type Harm struct {
+	View     state.View
 	releases map[string]*api.Release // by digest; nil: they haven't been read yet
 }
 
-// releaseOf returns the refresh in which the image with a digest has left a stack broken, or nil.
-func (h *harm) releaseOf(digest string) *api.Release {
+// ReleaseOf returns the refresh in which the image with a digest has left a stack broken, or nil.
+func (h *Harm) ReleaseOf(digest string) *api.Release {
 	if h.releases == nil {
-		h.releases = findHarm(h.v)
+		h.releases = findHarm(h.View)
 	}
 	return h.releases[digest]
 }
