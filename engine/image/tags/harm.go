@@ -66,9 +66,10 @@ func isUnfinished(v state.View, r *api.Release, step *api.ReleaseStep) bool {
 	case "": // it stays open while a rollout is paused, as when the old image doesn't start either
 		rollout := v.Rollout(v.Service(spec.ServiceID(r.Stack, step.Service)).GetRolloutId())
 		return state.Halted(rollout) && rollout.Release == r.Number
+	default: // it has failed or paused, or an operator has superseded it
+		hasBegun := step.State == api.StepBegun || step.State == api.StepRestoring
+		return hasBegun || (step.State == api.StepFailed && !step.Skipped)
 	}
-	hasBegun := step.State == api.StepBegun || step.State == api.StepRestoring
-	return hasBegun || (step.State == api.StepFailed && !step.Skipped)
 }
 
 // digestsOf returns the digests of the images of some services and their sidecars.
