@@ -35,10 +35,10 @@ func TestAStackIsRefreshed(t *testing.T) {
 	e2e.Says(t, c.Orch("stack", "refresh", "shop"), "Nothing to refresh")
 
 	publish("second")
-	e2e.Says(t, c.Orch("plan", path), "`orch stack refresh shop web`")
+	e2e.Says(t, c.Orch("plan", path), "add --refresh web")
 	e2e.Says(t, c.Orch("stack", "refresh", "shop", "--dry-run"), "task.image")
 	runs("first")
-	t.Log(c.Orch("stack", "refresh", "shop", "web"))
+	c.Orch("stack", "refresh", "shop", "web")
 	runs("second")
 	e2e.Says(t, c.Orch("deploy", path), "release 2 is unchanged")
 
