@@ -140,7 +140,7 @@ func TestPatchesArriveByThemselves(t *testing.T) {
 	w.Whole()
 	p.awaitChecks()
 	require.Len(t, p.outcomes(), 3)
-	e2e.Says(t, w.Orch(first, "image", "outdated"), "outdated", "The stack has tried")
+	e2e.Says(t, w.Orch(first, "image", "outdated", "-o", "json"), "outdated", "the stack has tried the newer image")
 
 	t.Log("the next good one arrives again")
 	p.push("v4", "", "v4")
