@@ -151,7 +151,7 @@ func (t *track) whyNotRequested(v state.View, by string, now time.Time) error {
 }
 
 // request returns the change that queues a backup of each track. Those that are still fresh get one too, because the
-// backup of files must not be older than that of their database.
+// files' backup must not be older than their database's.
 func (n Need) request(v state.View, tracks []*track, now time.Time) *api.ChangeBackups {
 	c := &api.ChangeBackups{}
 	for _, t := range tracks {

@@ -71,7 +71,7 @@ func (r *playRun) push(tag, digest string) {
 	r.world.Push(tag, digest, map[string]string{"linux/amd64": digest})
 }
 
-// pushImages pushes those of the Play's images whose time has come. nextDue is zero if none is left.
+// pushImages pushes the Play's images whose time has come. nextDue is zero if none is left.
 func (r *playRun) pushImages() (nextDue time.Time) {
 	for ; r.pushesMade < len(r.play.Pushes); r.pushesMade++ {
 		push := r.play.Pushes[r.pushesMade]

@@ -40,7 +40,7 @@ func RefreshCommand(images []*api.ImageStanding) string {
 	if len(excepted) == 0 {
 		return command
 	}
-	// A service's name stands for all of its tags, including those of its sidecars.
+	// A service's name stands for its own tag and its sidecars' tags.
 	isSafe := func(service string) bool { return !slices.Contains(excepted, service) }
 	var names []string
 	for _, image := range advised {

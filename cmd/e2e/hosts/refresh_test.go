@@ -80,7 +80,7 @@ func (p *publisher) awaitChecks() {
 	p.Eventually("the tag is checked", func() bool { return p.usage().Checks >= until })
 }
 
-// outcomes returns those of the stack's releases, oldest first.
+// outcomes returns how the stack's releases have ended, oldest first.
 func (p *publisher) outcomes() (all []string) {
 	var releases []struct{ Outcome string }
 	p.Ask(p.Hosts[0], &releases, "stack", "releases", "shop")

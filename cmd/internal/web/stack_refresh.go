@@ -33,7 +33,8 @@ func (p *stackRefresh) button(
 	ctx context.Context, c clients.Cluster, cs *clusterState, st *api.StackStatus,
 ) ([]offered, *tree.Element) {
 	hasOpenRelease := st.Outcome == "" || st.Outcome == api.OutcomePaused
-	if !cs.may("refresh", st.Stack) || st.Stopped || st.Removed || hasOpenRelease {
+	isRefreshable := !st.Stopped && !st.Removed && !hasOpenRelease
+	if !isRefreshable || !cs.may("refresh", st.Stack) {
 		return nil, nil
 	}
 	release := fmt.Sprint(st.Release, st.Outcome)

@@ -56,8 +56,9 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 		}
 		image.Declares = notesOnDefaults(use, image.Resolved, answers[i])
 		d.Images = append(d.Images, image)
-		// A return to an earlier tag is meant, but nobody sees that the same tag still has the image that has failed.
-		if _, digest, _ := strings.Cut(image.Resolved, "@"); spec.WithoutDigest(image.Previous) == use.image {
+		// Whoever returns to an earlier tag knows its image. Under an unchanged tag, a failed one would pass unnoticed.
+		if spec.WithoutDigest(image.Previous) == use.image {
+			_, digest, _ := strings.Cut(image.Resolved, "@")
 			d.warnIfTriedBefore(b.View(), use.image, digest)
 		}
 		for _, program := range use.programs {

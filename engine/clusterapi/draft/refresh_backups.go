@@ -29,8 +29,11 @@ func (d *Draft) findRecentBackups(v state.View, now time.Time) (recent []*api.Re
 			svc := v.Service(spec.ServiceID(d.Release.Stack, name))
 			return v.MayWrite(svc, svc.Version, row)
 		})
-		if i < 0 || row.InTrash() || row.Kind == api.VolumeFolder || isDone[row.Id] {
+		if i < 0 || isDone[row.Id] {
 			continue
+		}
+		if row.InTrash() || row.Kind == api.VolumeFolder {
+			continue // no task uses the first, and orch can't back up the second
 		}
 		isDone[row.Id] = true
 		writer := d.refreshPlan.services[i]

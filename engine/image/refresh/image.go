@@ -71,7 +71,7 @@ func errorOfHarmfulImage(u tags.Use, r *api.Release) error {
 		r.Stack, r.Number, u.Stack, mainService(u))
 }
 
-// mainService returns the name by which an operator knows a use: that of a service, unless only jobs have the image.
+// mainService returns the name of a service that runs a use's image, or of a job if no service does.
 func mainService(u tags.Use) string {
 	i := slices.IndexFunc(u.Programs, func(program *api.ServiceSpec) bool { return !isJob(program) })
 	return serviceOf(u.Programs[max(i, 0)])
@@ -88,7 +88,7 @@ func (p *pass) harmOf(row *api.Tag, image *api.TagImage, platforms []string) *ap
 	return nil
 }
 
-// afterLastTried returns those of the newer images that came after all that the stack has had. An index that only
+// afterLastTried returns the newer images that came after all that the stack has had. An index that only
 // differs on other platforms is the same image, and would fail in the same way.
 func afterLastTried(v state.View, u tags.Use, row *api.Tag, newer []*api.TagImage, platforms []string) []*api.TagImage {
 	var tried []*api.TagImage

@@ -107,7 +107,7 @@ func (p *pass) outlook(u tags.Use) (at time.Time, whyNot string) {
 		return time.Time{}, ""
 	}
 	backups := checkBackups(v, u.Stack, up.volumes, now)
-	// The refresh's own backup may stop tasks, which is no problem of the stack.
+	// The refresh's own backup may stop tasks, which doesn't make the stack unhealthy.
 	if !isBackingUp(v, u.Stack) {
 		if err := stackProblem(v, v.Stack(u.Stack), now); err != nil {
 			return time.Time{}, err.Error()

@@ -240,6 +240,13 @@ func TestAnImageThatHasBrokenAStackGoesToNoOther(t *testing.T) {
 	w.Break(oldImage, "the data is from a newer version", -1, -1)
 	refreshTo(t, w, "broken", newImage)
 	requireOutlook(t, w, "has left stack broken in need of an operator, in its release 2")
+	require.NoError(t, w.Advance(2*time.Hour)) // its turn no longer holds up the other stacks
+	require.NoError(t, w.SetStack("broken", api.StackStop))
+	require.NoError(t, w.Advance(time.Minute))
+	requireOutlook(t, w, "has left stack broken in need of an operator")
+	require.NoError(t, w.SetStack("broken", api.StackStart))
+	require.NoError(t, w.Signal("broken/web", api.SignalResume))
+	requireOutlook(t, w, "has left stack broken in need of an operator")
 	w.Mend(oldImage)
 	deploy("broken", oldImage)
 	requireOutlook(t, w, "has left stack broken in need of an operator")

@@ -65,11 +65,18 @@ func isUnfinished(v state.View, r *api.Release, step *api.ReleaseStep) bool {
 		return false
 	case "": // it stays open while a rollout is paused, as when the old image doesn't start either
 		rollout := v.Rollout(v.Service(spec.ServiceID(r.Stack, step.Service)).GetRolloutId())
-		return state.Halted(rollout) && rollout.Release == r.Number
+		return rollout.GetRelease() == r.Number && (state.Halted(rollout) || isResumedRollback(rollout))
 	default: // it has failed or paused, or an operator has superseded it
 		hasBegun := step.State == api.StepBegun || step.State == api.StepRestoring
 		return hasBegun || (step.State == api.StepFailed && !step.Skipped)
 	}
+}
+
+// isResumedRollback reports whether a rollback is in progress again after it had paused. It will probably fail as it
+// did before, and no other stack must get the image meanwhile.
+func isResumedRollback(r *api.Rollout) bool {
+	const firstAttempt = 1 // the turn to the rollback begins a generation, and so does each new attempt
+	return r.Outcome == "" && r.Phase == api.PhaseRollback && r.Generation > firstAttempt
 }
 
 // digestsOf returns the digests of the images of some services and their sidecars.
