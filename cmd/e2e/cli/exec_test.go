@@ -124,8 +124,10 @@ func TestAShellInATask(t *testing.T) {
 	if !p.raw() {
 		t.Error("the terminal handles keys itself")
 	}
-	p.types("sh -c 'echo up; exec sleep 1000'\r") // it has the terminal once it prints
-	p.sees("\nup")
+	// The command has the terminal once it prints. The prompt may come between the echo of the keys and the output, so
+	// the output is told apart by its text, and not by the start of its line.
+	p.types("sh -c 'echo up $((6*7)); exec sleep 1000'\r")
+	p.sees("up 42")
 	p.types("\x03")
 	p.types("echo code $?\r")
 	p.sees("code 130")
@@ -133,7 +135,7 @@ func TestAShellInATask(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.types("until stty size | grep 20.90; do sleep 0.01; done\r")
-	p.sees("\n20 90")
+	p.sees("20 90")
 	p.types("(exit 3)\r\x04") // Ctrl-D
 	var exit *exec.ExitError
 	if err := cmd.Wait(); !errors.As(err, &exit) || exit.ExitCode() != 3 {
