@@ -1988,9 +1988,10 @@ type EndpointService struct {
 	ServeUnready   bool                   `protobuf:"varint,28,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`                                                                          // as in ServiceSpec
 	Roles          []*ServiceRole         `protobuf:"bytes,29,rep,name=roles,proto3" json:"roles,omitempty"`
 	// The published ports with a role. `ports` has them unpublished, as older agents would lead them to any ready task.
-	RolePorts     []*PortSpec `protobuf:"bytes,30,rep,name=role_ports,json=rolePorts,proto3" json:"role_ports,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RolePorts      []*PortSpec            `protobuf:"bytes,30,rep,name=role_ports,json=rolePorts,proto3" json:"role_ports,omitempty"`
+	StackCreatedAt *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=stack_created_at,json=stackCreatedAt,proto3" json:"stack_created_at,omitempty"` // as in Assignment
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *EndpointService) Reset() {
@@ -2180,6 +2181,13 @@ func (x *EndpointService) GetRoles() []*ServiceRole {
 func (x *EndpointService) GetRolePorts() []*PortSpec {
 	if x != nil {
 		return x.RolePorts
+	}
+	return nil
+}
+
+func (x *EndpointService) GetStackCreatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StackCreatedAt
 	}
 	return nil
 }
@@ -2437,6 +2445,7 @@ type Ask struct {
 	//	*Ask_Cleanup
 	//	*Ask_RegistryLogin
 	//	*Ask_Tag
+	//	*Ask_History
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2666,6 +2675,15 @@ func (x *Ask) GetTag() *TagQuery {
 	return nil
 }
 
+func (x *Ask) GetHistory() *HistoryQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_History); ok {
+			return x.History
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2750,6 +2768,10 @@ type Ask_Tag struct {
 	Tag *TagQuery `protobuf:"bytes,21,opt,name=tag,proto3,oneof"`
 }
 
+type Ask_History struct {
+	History *HistoryQuery `protobuf:"bytes,22,opt,name=history,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2789,6 +2811,8 @@ func (*Ask_Cleanup) isAsk_What() {}
 func (*Ask_RegistryLogin) isAsk_What() {}
 
 func (*Ask_Tag) isAsk_What() {}
+
+func (*Ask_History) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -3156,6 +3180,7 @@ type Answer struct {
 	Cleanup       *NodeCleanup           `protobuf:"bytes,18,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
 	RegistryLogin *RegistryLoginCheck    `protobuf:"bytes,19,opt,name=registry_login,json=registryLogin,proto3" json:"registry_login,omitempty"`
 	Tag           *TagAnswer             `protobuf:"bytes,20,opt,name=tag,proto3" json:"tag,omitempty"`
+	History       *NodeHistory           `protobuf:"bytes,21,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3326,6 +3351,13 @@ func (x *Answer) GetRegistryLogin() *RegistryLoginCheck {
 func (x *Answer) GetTag() *TagAnswer {
 	if x != nil {
 		return x.Tag
+	}
+	return nil
+}
+
+func (x *Answer) GetHistory() *NodeHistory {
+	if x != nil {
+		return x.History
 	}
 	return nil
 }
@@ -4906,17 +4938,20 @@ func (x *NodeUsage) GetTraffic() *TrafficHistory {
 
 // TaskUsage is what a task uses, with its sidecars.
 type TaskUsage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	CpuSeconds    float64                `protobuf:"fixed64,2,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"` // since its start
-	Memory        uint64                 `protobuf:"varint,3,opt,name=memory,proto3" json:"memory,omitempty"`                            // bytes, without files in the page cache that the kernel can drop at any time
-	Processes     uint32                 `protobuf:"varint,4,opt,name=processes,proto3" json:"processes,omitempty"`
-	DiskRead      uint64                 `protobuf:"varint,5,opt,name=disk_read,json=diskRead,proto3" json:"disk_read,omitempty"`          // bytes since its start
-	DiskWritten   uint64                 `protobuf:"varint,6,opt,name=disk_written,json=diskWritten,proto3" json:"disk_written,omitempty"` // as disk_read
-	Network       *NetworkUsage          `protobuf:"bytes,7,opt,name=network,proto3" json:"network,omitempty"`                             // unset: it uses the network of the host
-	History       *UsageHistory          `protobuf:"bytes,8,opt,name=history,proto3" json:"history,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	TaskId      string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	CpuSeconds  float64                `protobuf:"fixed64,2,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"` // since its start
+	Memory      uint64                 `protobuf:"varint,3,opt,name=memory,proto3" json:"memory,omitempty"`                            // bytes, without files in the page cache that the kernel can drop at any time
+	Processes   uint32                 `protobuf:"varint,4,opt,name=processes,proto3" json:"processes,omitempty"`
+	DiskRead    uint64                 `protobuf:"varint,5,opt,name=disk_read,json=diskRead,proto3" json:"disk_read,omitempty"`          // bytes since its start
+	DiskWritten uint64                 `protobuf:"varint,6,opt,name=disk_written,json=diskWritten,proto3" json:"disk_written,omitempty"` // as disk_read
+	Network     *NetworkUsage          `protobuf:"bytes,7,opt,name=network,proto3" json:"network,omitempty"`                             // unset: it uses the network of the host
+	History     *UsageHistory          `protobuf:"bytes,8,opt,name=history,proto3" json:"history,omitempty"`
+	// The part of `memory` that isn't cached files. The kernel can't take it back, except by swapping.
+	MemoryAnonymous uint64     `protobuf:"varint,9,opt,name=memory_anonymous,json=memoryAnonymous,proto3" json:"memory_anonymous,omitempty"`
+	Space           *TaskSpace `protobuf:"bytes,10,opt,name=space,proto3" json:"space,omitempty"` // unset: it hasn't been measured yet, or can't be
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TaskUsage) Reset() {
@@ -5005,6 +5040,83 @@ func (x *TaskUsage) GetHistory() *UsageHistory {
 	return nil
 }
 
+func (x *TaskUsage) GetMemoryAnonymous() uint64 {
+	if x != nil {
+		return x.MemoryAnonymous
+	}
+	return 0
+}
+
+func (x *TaskUsage) GetSpace() *TaskSpace {
+	if x != nil {
+		return x.Space
+	}
+	return nil
+}
+
+// TaskSpace is how many bytes a task takes up on disks, with its sidecars. It may be a few minutes old, or hours if the
+// task has millions of files.
+type TaskSpace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What a container has written outside its mounts, or a process into its own folder; unset: it can't be measured.
+	Layer         *uint64 `protobuf:"varint,1,opt,name=layer,proto3,oneof" json:"layer,omitempty"`
+	Log           uint64  `protobuf:"varint,2,opt,name=log,proto3" json:"log,omitempty"`
+	Volumes       uint64  `protobuf:"varint,3,opt,name=volumes,proto3" json:"volumes,omitempty"` // that it may write to, which other tasks may share
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskSpace) Reset() {
+	*x = TaskSpace{}
+	mi := &file_engine_api_agent_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskSpace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskSpace) ProtoMessage() {}
+
+func (x *TaskSpace) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskSpace.ProtoReflect.Descriptor instead.
+func (*TaskSpace) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *TaskSpace) GetLayer() uint64 {
+	if x != nil && x.Layer != nil {
+		return *x.Layer
+	}
+	return 0
+}
+
+func (x *TaskSpace) GetLog() uint64 {
+	if x != nil {
+		return x.Log
+	}
+	return 0
+}
+
+func (x *TaskSpace) GetVolumes() uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return 0
+}
+
 // NetworkUsage counts bytes since the start of a task.
 type NetworkUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5016,7 +5128,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5028,7 +5140,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5041,7 +5153,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -5079,7 +5191,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5203,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5216,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -5183,7 +5295,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5195,7 +5307,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5208,7 +5320,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -5249,7 +5361,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5261,7 +5373,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5274,7 +5386,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -5298,7 +5410,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5310,7 +5422,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5323,7 +5435,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Finding) GetNode() string {
@@ -5381,7 +5493,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5393,7 +5505,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5406,7 +5518,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TaskFile) GetName() string {
@@ -5501,7 +5613,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5513,7 +5625,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5526,7 +5638,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -5571,7 +5683,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5695,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5708,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ExecResult) GetId() string {
@@ -5646,7 +5758,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5770,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5783,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -5743,7 +5855,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5755,7 +5867,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5768,7 +5880,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -5811,7 +5923,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5823,7 +5935,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5836,7 +5948,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -5872,7 +5984,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5884,7 +5996,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5897,7 +6009,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -5930,7 +6042,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5942,7 +6054,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5955,7 +6067,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -5979,7 +6091,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +6103,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +6116,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -6061,7 +6173,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6073,7 +6185,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6086,7 +6198,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -6125,7 +6237,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[64]
+	mi := &file_engine_api_agent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6137,7 +6249,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[64]
+	mi := &file_engine_api_agent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6150,14 +6262,14 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{65}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
 
 const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\xff\x03\n" +
+	"\x16engine/api/agent.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x18engine/api/problem.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x1eengine/api/usage_history.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/node.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x17engine/api/volume.proto\"\xff\x03\n" +
 	"\fAgentMessage\x12&\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.orch.v1.HelloH\x00R\x05hello\x122\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x12.orch.v1.HeartbeatH\x00R\theartbeat\x12/\n" +
@@ -6338,7 +6450,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rown_addresses\x18\v \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\fownAddresses\x12(\n" +
 	"\n" +
 	"disruption\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\n" +
-	"disruption\"\x87\v\n" +
+	"disruption\"\xd7\v\n" +
 	"\x0fEndpointService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x05ports\x18\x02 \x03(\v2\x11.orch.v1.PortSpecR\x05ports\x12\x18\n" +
@@ -6369,7 +6481,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\rserve_unready\x18\x1c \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x120\n" +
 	"\x05roles\x18\x1d \x03(\v2\x14.orch.v1.ServiceRoleB\x04\x88\xb5\x18\fR\x05roles\x126\n" +
 	"\n" +
-	"role_ports\x18\x1e \x03(\v2\x11.orch.v1.PortSpecB\x04\x88\xb5\x18\fR\trolePorts\x1a<\n" +
+	"role_ports\x18\x1e \x03(\v2\x11.orch.v1.PortSpecB\x04\x88\xb5\x18\fR\trolePorts\x12N\n" +
+	"\x10stack_created_at\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x0estackCreatedAt\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -6420,7 +6533,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xda\b\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x93\t\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -6443,7 +6556,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06folder\x18\x12 \x01(\v2\x14.orch.v1.FolderQueryB\x04\x88\xb5\x18\x0eH\x00R\x06folder\x127\n" +
 	"\acleanup\x18\x13 \x01(\v2\x15.orch.v1.CleanupQueryB\x04\x88\xb5\x18\x0eH\x00R\acleanup\x12J\n" +
 	"\x0eregistry_login\x18\x14 \x01(\v2\x1b.orch.v1.RegistryLoginQueryB\x04\x88\xb5\x18\x0eH\x00R\rregistryLogin\x12+\n" +
-	"\x03tag\x18\x15 \x01(\v2\x11.orch.v1.TagQueryB\x04\x88\xb5\x18\x0eH\x00R\x03tagB\x06\n" +
+	"\x03tag\x18\x15 \x01(\v2\x11.orch.v1.TagQueryB\x04\x88\xb5\x18\x0eH\x00R\x03tag\x127\n" +
+	"\ahistory\x18\x16 \x01(\v2\x15.orch.v1.HistoryQueryB\x04\x88\xb5\x18\x0eH\x00R\ahistoryB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
@@ -6467,7 +6581,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xab\a\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xe1\a\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6492,7 +6606,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"error_code\x18\x11 \x01(\tB\x04\x88\xb5\x18\x0eR\terrorCode\x124\n" +
 	"\acleanup\x18\x12 \x01(\v2\x14.orch.v1.NodeCleanupB\x04\x88\xb5\x18\x0eR\acleanup\x12H\n" +
 	"\x0eregistry_login\x18\x13 \x01(\v2\x1b.orch.v1.RegistryLoginCheckB\x04\x88\xb5\x18\x0eR\rregistryLogin\x12*\n" +
-	"\x03tag\x18\x14 \x01(\v2\x12.orch.v1.TagAnswerB\x04\x88\xb5\x18\x0eR\x03tag\"<\n" +
+	"\x03tag\x18\x14 \x01(\v2\x12.orch.v1.TagAnswerB\x04\x88\xb5\x18\x0eR\x03tag\x124\n" +
+	"\ahistory\x18\x15 \x01(\v2\x14.orch.v1.NodeHistoryB\x04\x88\xb5\x18\x0eR\ahistory\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -6639,7 +6754,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"R\fruntimeCalls\x12!\n" +
 	"\tin_flight\x18\f \x01(\rB\x04\x88\xb5\x18\n" +
 	"R\binFlight\x127\n" +
-	"\atraffic\x18\r \x01(\v2\x17.orch.v1.TrafficHistoryB\x04\x88\xb5\x18\vR\atraffic\"\xa3\x02\n" +
+	"\atraffic\x18\r \x01(\v2\x17.orch.v1.TrafficHistoryB\x04\x88\xb5\x18\vR\atraffic\"\x84\x03\n" +
 	"\tTaskUsage\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1f\n" +
 	"\vcpu_seconds\x18\x02 \x01(\x01R\n" +
@@ -6649,7 +6764,15 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tdisk_read\x18\x05 \x01(\x04R\bdiskRead\x12!\n" +
 	"\fdisk_written\x18\x06 \x01(\x04R\vdiskWritten\x12/\n" +
 	"\anetwork\x18\a \x01(\v2\x15.orch.v1.NetworkUsageR\anetwork\x125\n" +
-	"\ahistory\x18\b \x01(\v2\x15.orch.v1.UsageHistoryB\x04\x88\xb5\x18\tR\ahistory\">\n" +
+	"\ahistory\x18\b \x01(\v2\x15.orch.v1.UsageHistoryB\x04\x88\xb5\x18\tR\ahistory\x12/\n" +
+	"\x10memory_anonymous\x18\t \x01(\x04B\x04\x88\xb5\x18\x0eR\x0fmemoryAnonymous\x12.\n" +
+	"\x05space\x18\n" +
+	" \x01(\v2\x12.orch.v1.TaskSpaceB\x04\x88\xb5\x18\x0eR\x05space\"n\n" +
+	"\tTaskSpace\x12\x1f\n" +
+	"\x05layer\x18\x01 \x01(\x04B\x04\x88\xb5\x18\x0eH\x00R\x05layer\x88\x01\x01\x12\x16\n" +
+	"\x03log\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x0eR\x03log\x12\x1e\n" +
+	"\avolumes\x18\x03 \x01(\x04B\x04\x88\xb5\x18\x0eR\avolumesB\b\n" +
+	"\x06_layer\">\n" +
 	"\fNetworkUsage\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x12\n" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xaa\x02\n" +
@@ -6759,7 +6882,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -6810,231 +6933,238 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*TrafficInterval)(nil),       // 46: orch.v1.TrafficInterval
 	(*NodeUsage)(nil),             // 47: orch.v1.NodeUsage
 	(*TaskUsage)(nil),             // 48: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 49: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 50: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 51: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 52: orch.v1.CheckQuery
-	(*Finding)(nil),               // 53: orch.v1.Finding
-	(*TaskFile)(nil),              // 54: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 55: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 56: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 57: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 58: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 59: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 60: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 61: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 62: orch.v1.LogBatch
-	(*LogLine)(nil),               // 63: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 64: orch.v1.PublishLogsResponse
-	nil,                           // 65: orch.v1.Assignment.LabelsEntry
-	nil,                           // 66: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 67: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 68: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 69: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 70: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 71: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 72: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 73: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 74: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 75: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 76: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 77: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 78: orch.v1.BackupReport
-	(*Wake)(nil),                  // 79: orch.v1.Wake
-	(*TaskStatus)(nil),            // 80: orch.v1.TaskStatus
-	(*Membership)(nil),            // 81: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 82: google.protobuf.Duration
-	(TaskDesired)(0),              // 83: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 84: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 85: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 86: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 87: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 88: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 89: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 90: orch.v1.Tracing
-	(*Maintenance)(nil),           // 91: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 92: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 93: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 94: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 95: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 96: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 97: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 98: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 99: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 100: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 101: orch.v1.LoadQuery
-	(*RegistryLoginQuery)(nil),    // 102: orch.v1.RegistryLoginQuery
-	(*TagQuery)(nil),              // 103: orch.v1.TagQuery
-	(*FileRef)(nil),               // 104: orch.v1.FileRef
-	(*Volume)(nil),                // 105: orch.v1.Volume
-	(*StaleFiles)(nil),            // 106: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 107: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 108: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 109: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 110: orch.v1.LoadReport
-	(*Symptom)(nil),               // 111: orch.v1.Symptom
-	(*RegistryLoginCheck)(nil),    // 112: orch.v1.RegistryLoginCheck
-	(*TagAnswer)(nil),             // 113: orch.v1.TagAnswer
-	(*BackupRun)(nil),             // 114: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 115: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 116: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 117: orch.v1.HealthCheck
+	(*TaskSpace)(nil),             // 49: orch.v1.TaskSpace
+	(*NetworkUsage)(nil),          // 50: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 51: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 52: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 53: orch.v1.CheckQuery
+	(*Finding)(nil),               // 54: orch.v1.Finding
+	(*TaskFile)(nil),              // 55: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 56: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 57: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 58: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 59: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 60: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 61: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 62: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 63: orch.v1.LogBatch
+	(*LogLine)(nil),               // 64: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 65: orch.v1.PublishLogsResponse
+	nil,                           // 66: orch.v1.Assignment.LabelsEntry
+	nil,                           // 67: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 68: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 69: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 70: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 71: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 72: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 73: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 74: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 75: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 76: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 77: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 78: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 79: orch.v1.BackupReport
+	(*Wake)(nil),                  // 80: orch.v1.Wake
+	(*TaskStatus)(nil),            // 81: orch.v1.TaskStatus
+	(*Membership)(nil),            // 82: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 83: google.protobuf.Duration
+	(TaskDesired)(0),              // 84: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 85: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 86: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 87: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 88: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 89: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 90: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 91: orch.v1.Tracing
+	(*Maintenance)(nil),           // 92: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 93: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 94: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 95: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 96: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 97: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 98: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 99: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 100: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 101: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 102: orch.v1.LoadQuery
+	(*RegistryLoginQuery)(nil),    // 103: orch.v1.RegistryLoginQuery
+	(*TagQuery)(nil),              // 104: orch.v1.TagQuery
+	(*HistoryQuery)(nil),          // 105: orch.v1.HistoryQuery
+	(*FileRef)(nil),               // 106: orch.v1.FileRef
+	(*Volume)(nil),                // 107: orch.v1.Volume
+	(*StaleFiles)(nil),            // 108: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 109: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 110: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 111: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 112: orch.v1.LoadReport
+	(*Symptom)(nil),               // 113: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 114: orch.v1.RegistryLoginCheck
+	(*TagAnswer)(nil),             // 115: orch.v1.TagAnswer
+	(*NodeHistory)(nil),           // 116: orch.v1.NodeHistory
+	(*BackupRun)(nil),             // 117: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 118: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 119: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 120: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	76,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	77,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	56,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	77,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	78,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	57,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	20,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	28,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
 	33,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	78,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	79,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	77,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	80,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	79,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	80,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	78,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	81,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	57,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	61,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	58,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	62,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	81,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	55,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	82,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	56,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	21,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	13,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
 	32,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
 	34,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	82,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	83,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	83,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	84,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	54,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	84,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	85,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	55,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	12,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	85,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	65,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	86,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	87,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	87,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	80,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	66,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	67,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	87,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	82,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	86,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	66,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	87,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	88,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	88,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	81,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	67,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	68,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	88,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	83,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	11,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
 	10,  // 43: orch.v1.Assignment.filled_folders:type_name -> orch.v1.FilledFolder
-	88,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	89,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	18,  // 45: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	19,  // 46: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	17,  // 47: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	16,  // 48: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	15,  // 49: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	89,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	90,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 51: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	14,  // 52: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	90,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	91,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	86,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	68,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	92,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	69,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	70,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	71,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	72,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	93,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	86,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	94,  // 64: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	73,  // 65: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	74,  // 66: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	75,  // 67: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	38,  // 68: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	52,  // 69: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	36,  // 70: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	30,  // 71: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	29,  // 72: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	95,  // 73: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	42,  // 74: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	96,  // 75: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	97,  // 76: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	98,  // 77: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	99,  // 78: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	100, // 79: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	101, // 80: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	58,  // 81: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	22,  // 82: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
-	23,  // 83: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
-	26,  // 84: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
-	24,  // 85: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	102, // 86: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
-	103, // 87: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
-	104, // 88: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	105, // 89: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	85,  // 90: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	106, // 91: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	39,  // 92: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	53,  // 93: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	37,  // 94: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	31,  // 95: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	47,  // 96: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	107, // 97: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	108, // 98: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	109, // 99: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	110, // 100: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	59,  // 101: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	111, // 102: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	27,  // 103: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	25,  // 104: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	112, // 105: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
-	113, // 106: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
-	105, // 107: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	87,  // 108: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	105, // 109: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	31,  // 110: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	107, // 111: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	35,  // 112: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	114, // 113: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	115, // 114: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 115: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 116: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	82,  // 117: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	116, // 118: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	117, // 119: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	82,  // 120: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	40,  // 121: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	41,  // 122: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	82,  // 123: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	87,  // 124: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	82,  // 125: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	87,  // 126: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	45,  // 127: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	46,  // 128: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	87,  // 129: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	48,  // 130: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	50,  // 131: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	43,  // 132: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	51,  // 133: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	44,  // 134: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	49,  // 135: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	43,  // 136: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	87,  // 137: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	82,  // 138: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	87,  // 139: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	60,  // 140: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	87,  // 141: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	87,  // 142: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	63,  // 143: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	87,  // 144: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 145: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	62,  // 146: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 147: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	64,  // 148: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	147, // [147:149] is the sub-list for method output_type
-	145, // [145:147] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	91,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	92,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	87,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	69,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	93,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	70,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	71,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	72,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	73,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	94,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	87,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	88,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
+	95,  // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	74,  // 66: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	75,  // 67: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	76,  // 68: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	38,  // 69: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	53,  // 70: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	36,  // 71: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	30,  // 72: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	29,  // 73: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	96,  // 74: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	42,  // 75: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	97,  // 76: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	98,  // 77: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	99,  // 78: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	100, // 79: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	101, // 80: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	102, // 81: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	59,  // 82: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	22,  // 83: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
+	23,  // 84: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
+	26,  // 85: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
+	24,  // 86: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
+	103, // 87: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
+	104, // 88: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
+	105, // 89: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
+	106, // 90: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	107, // 91: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	86,  // 92: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	108, // 93: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	39,  // 94: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	54,  // 95: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	37,  // 96: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	31,  // 97: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	47,  // 98: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	109, // 99: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	110, // 100: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	111, // 101: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	112, // 102: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	60,  // 103: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	113, // 104: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	27,  // 105: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	25,  // 106: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	114, // 107: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	115, // 108: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
+	116, // 109: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
+	107, // 110: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	88,  // 111: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	107, // 112: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	31,  // 113: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	109, // 114: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	35,  // 115: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	117, // 116: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	118, // 117: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 118: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 119: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	83,  // 120: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	119, // 121: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	120, // 122: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	83,  // 123: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	40,  // 124: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	41,  // 125: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	83,  // 126: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	88,  // 127: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	83,  // 128: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	88,  // 129: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	45,  // 130: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	46,  // 131: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	88,  // 132: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	48,  // 133: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	51,  // 134: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	43,  // 135: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	52,  // 136: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	44,  // 137: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	50,  // 138: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	43,  // 139: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	49,  // 140: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
+	88,  // 141: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	83,  // 142: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	88,  // 143: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	61,  // 144: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	88,  // 145: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	88,  // 146: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	64,  // 147: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	88,  // 148: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 149: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	63,  // 150: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 151: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	65,  // 152: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	151, // [151:153] is the sub-list for method output_type
+	149, // [149:151] is the sub-list for method input_type
+	149, // [149:149] is the sub-list for extension type_name
+	149, // [149:149] is the sub-list for extension extendee
+	0,   // [0:149] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -7048,6 +7178,7 @@ func file_engine_api_agent_proto_init() {
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_tag_proto_init()
+	file_engine_api_usage_history_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_image_proto_init()
 	file_engine_api_ingress_proto_init()
@@ -7105,16 +7236,18 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Cleanup)(nil),
 		(*Ask_RegistryLogin)(nil),
 		(*Ask_Tag)(nil),
+		(*Ask_History)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[31].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[54].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[49].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[55].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   76,
+			NumMessages:   77,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -603,6 +603,22 @@ const (
 	SymptomWarning         = "task_warning"
 )
 
+// Kinds of a Consumer.
+const (
+	ConsumerLayer  = "layer"  // what a task has written outside its mounts
+	ConsumerLog    = "log"    // a task's output
+	ConsumerVolume = "volume" // a volume, or a folder of the host that a task may write to
+	ConsumerTasks  = "tasks"  // the processes of a service's tasks on the node
+)
+
+// Resources of a Shortage.
+const (
+	ResourceDisk   = "disk"
+	ResourceInodes = "inodes"
+	ResourceMemory = "memory"
+	ResourceCPU    = "cpu"
+)
+
 // Types of the events of a Problem.
 const (
 	ProblemRaised = "problem.raised"

@@ -29,6 +29,7 @@ func (b builder) service(svc *api.Service) *api.EndpointService {
 		ComposeProject: svc.Spec.GetComposeProject(),
 		NetworkNames:   byNetwork(svc.Stack, svc.Spec.GetNetworkNames()),
 		NamedSince:     byNetwork(svc.Stack, state.NamedSince(svc)),
+		StackCreatedAt: b.view.Stack(svc.Stack).GetCreatedAt(), // it never changes while the service exists
 	}
 	addRoles(s, svc)
 	// A service is asleep if it has scaled to zero, and a request would wake it. It is idle if it is meant to have no

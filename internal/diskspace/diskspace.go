@@ -8,13 +8,23 @@ import (
 )
 
 // Space describes a file system in bytes, like the columns of df. What is neither used nor free is reserved for root.
-type Space struct{ Size, Used, Free uint64 }
+type Space struct {
+	Size, Used, Free uint64
+	// Inodes is how many files it can have, or 0 if that isn't fixed, as with Btrfs.
+	Inodes, InodesUsed uint64
+}
 
 // Use returns the fraction that is in use. It counts like df, without the blocks that are reserved for root.
 func (s Space) Use() float64 { return float64(s.Used) / float64(max(s.Used+s.Free, 1)) }
 
 // IsNearlyFull reports whether a disk needs an operator. The cleaning of images begins earlier.
 func (s Space) IsNearlyFull() bool { return s.Use() >= 0.9 && s.Free < 2<<30 }
+
+// LacksInodes reports whether a file system can take few more files, however much space it has.
+func (s Space) LacksInodes() bool {
+	free := s.Inodes - s.InodesUsed
+	return s.Inodes > 0 && free <= s.Inodes/10 && free < 50_000
+}
 
 // Of measures the file system that holds a path. Its error is an *fs.PathError.
 func Of(path string) (Space, error) {
@@ -23,5 +33,8 @@ func Of(path string) (Space, error) {
 		return Space{}, &fs.PathError{Op: "cannot read the free space of", Path: path, Err: err}
 	}
 	unit := blockSize(&s)
-	return Space{Size: s.Blocks * unit, Used: (s.Blocks - s.Bfree) * unit, Free: s.Bavail * unit}, nil
+	return Space{
+		Size: s.Blocks * unit, Used: (s.Blocks - s.Bfree) * unit, Free: s.Bavail * unit,
+		Inodes: s.Files, InodesUsed: s.Files - min(s.Ffree, s.Files),
+	}, nil
 }
