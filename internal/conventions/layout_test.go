@@ -369,7 +369,8 @@ var may = map[string][]string{
 	},
 	"agent/backup/freeze":   {"agent/task"},
 	"agent/health":          {"engine/api"},
-	"agent/logs/logarchive": {"engine/api", "agent/task"},
+	"agent/logs/logarchive": {"engine/api", "agent/task", "agent/retention"},
+	"agent/retention":       {},
 	"agent/logs/logfile":    {"agent/task"},
 	"agent/logs/logfilter":  {"engine/api", "agent/task"},
 	"agent/runtime/projectfolder": {

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"orch/agent/retention"
 	"orch/internal/diskspace"
 	"orch/internal/wake"
 )
@@ -43,7 +44,7 @@ type Archive struct {
 	logs   []*Log         // oldest first
 	byTask map[Key][]*Log // with the logs of its sidecars
 	used   uint64
-	clock  clock
+	clock  retention.Clock
 }
 
 // Open returns the archive in a folder, which it creates once there is something to store.

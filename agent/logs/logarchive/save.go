@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 
+	"orch/agent/retention"
 	"orch/agent/task"
 )
 
@@ -42,7 +43,7 @@ func (a *Archive) Save(ctx context.Context, t Task, from Source, tail int) error
 	if err != nil {
 		return err
 	}
-	if disk.Free < reserve(disk) {
+	if disk.Free < retention.Reserve(disk) {
 		return errDiskFull
 	}
 	return a.write(ctx, &Log{Task: t}, from, tail, a.checkRoom)
@@ -58,7 +59,7 @@ func (a *Archive) checkRoom(size uint64) error {
 	if err != nil {
 		return err
 	}
-	if disk.Free < reserve(disk)/2 {
+	if disk.Free < retention.Reserve(disk)/2 {
 		return errDiskFull
 	}
 	return nil

@@ -4,35 +4,16 @@ import (
 	"slices"
 	"time"
 
-	"orch/internal/diskspace"
+	"orch/agent/retention"
 )
 
 const (
 	keptDays = 7
 	keptLogs = 50000 // their headers are in memory
-	// maxReserve is the most space that the archive leaves free. On a small disk, it leaves a tenth.
-	maxReserve = 10 << 30
 )
 
-func reserve(d diskspace.Space) uint64 { return min(d.Size/10, maxReserve) }
-
-// steadyFor is how long the wall clock must run without a jump before logs expire by it. Otherwise, a host that boots
-// with a date in the future would delete all logs before NTP corrects it.
-const steadyFor = time.Hour
-
-// clock is a reading of the wall clock and the monotonic clock. The archive keeps one from its start, or from the
-// last jump.
-type clock struct{ wall, monotonic time.Time }
-
-// observe takes the present readings, and reports whether the wall clock can be believed.
-func (c *clock) observe(wall, monotonic time.Time) bool {
-	drift := wall.Sub(c.wall) - monotonic.Sub(c.monotonic)
-	if c.wall.IsZero() || drift.Abs() > time.Minute {
-		// Round strips the monotonic reading, which Sub would use instead of the wall clock.
-		*c = clock{wall.Round(0), monotonic}
-	}
-	return monotonic.Sub(c.monotonic) >= steadyFor
-}
+// reading is a reading of the wall clock and the monotonic clock.
+type reading struct{ wall, monotonic time.Time }
 
 // tidy deletes the logs that have expired, and the oldest ones until the others have room.
 func (a *Archive) tidy() {
@@ -40,8 +21,8 @@ func (a *Archive) tidy() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	room := a.room()
-	now := clock{wall: a.cfg.Now(), monotonic: time.Now()}
-	isWallSteady := a.clock.observe(now.wall, now.monotonic)
+	now := reading{wall: a.cfg.Now(), monotonic: time.Now()}
+	isWallSteady := a.clock.Observe(now.wall, now.monotonic)
 	count := len(a.logs)
 	remaining := a.logs[:0]
 	for _, l := range a.logs {
@@ -69,10 +50,10 @@ func (a *Archive) room() uint64 {
 		}
 	}
 	disk, err := a.cfg.Disk()
-	if err != nil || disk.Free >= reserve(disk) { // Save reports the error
+	if err != nil || disk.Free >= retention.Reserve(disk) { // Save reports the error
 		return room
 	}
-	shortfall := reserve(disk) - disk.Free
+	shortfall := retention.Reserve(disk) - disk.Free
 	if shortfall >= a.used {
 		return 0
 	}
@@ -80,7 +61,7 @@ func (a *Archive) room() uint64 {
 }
 
 // hasExpired reports whether a log is older than keptDays.
-func (l *Log) hasExpired(now clock, isWallSteady bool) bool {
+func (l *Log) hasExpired(now reading, isWallSteady bool) bool {
 	const maxAge = keptDays * 24 * time.Hour
 	if now.monotonic.Sub(l.added) > maxAge { // this also expires a log that was saved with a date in the future
 		return true
