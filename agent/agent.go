@@ -20,6 +20,7 @@ import (
 	"orch/agent/dataplane"
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/health"
+	"orch/agent/history"
 	"orch/agent/image"
 	"orch/agent/image/clean"
 	"orch/agent/logs/logarchive"
@@ -27,6 +28,7 @@ import (
 	"orch/agent/runtime/process"
 	"orch/agent/session"
 	"orch/agent/session/engines"
+	"orch/agent/space"
 	"orch/agent/task"
 	"orch/agent/tunnel"
 	"orch/agent/usage"
@@ -51,6 +53,7 @@ type Config struct {
 	Version        string
 	LogDir         string  // of the log archive
 	LogArchiveSize *uint64 // as in the last Membership
+	HistoryDir     string  // of the history of usage
 	// Trust, if set, adds the node's CA state to the facts. Trusts receives a
 	// value whenever that state changes.
 	Trust  func(*api.NodeFacts)
@@ -79,7 +82,9 @@ type Agent struct {
 	tunnels   *tunnel.Node
 	usage     *usage.Reader
 	cpu       *usage.Reader // of the tasks with autoscale; a Reader forgets the tasks that it isn't given
-	history   usage.Recorder
+	lastHour  usage.Recorder
+	history   *history.Store
+	space     *space.Meter
 	restic    restic.Installation
 
 	keeping   sync.Mutex // guards isEvicted, so that no call of keep undoes an eviction
@@ -90,9 +95,10 @@ type Agent struct {
 	factsChanged wake.Signal // the facts may have changed
 	connected    atomic.Bool // it has a session
 
-	mu       sync.Mutex          // never held during a call to a runtime
-	runtimes []*api.RuntimeFacts // results of the latest queries
-	symptoms []*api.Symptom
+	mu        sync.Mutex          // never held during a call to a runtime
+	runtimes  []*api.RuntimeFacts // results of the latest queries
+	symptoms  []*api.Symptom
+	shortages []*api.Shortage
 }
 
 // New returns an agent, which Run starts.
@@ -156,6 +162,11 @@ func New(cfg Config) (*Agent, error) {
 		Scratch: a.scratch, Logger: cfg.Logger,
 	})
 	a.tunnels = &tunnel.Node{Tasks: a.worker, Volumes: a.transfers, TLS: cfg.TLS}
+	a.history = history.Open(history.Config{Dir: cfg.HistoryDir, Logger: cfg.Logger})
+	a.shortages = a.loadShortages()
+	a.space = space.New(space.Config{
+		Dir: cfg.Dir, Runtimes: []space.Runtime{a.docker, a.process}, Logger: cfg.Logger,
+	})
 	if a.usage, err = usage.New(); err != nil {
 		return nil, err
 	}
@@ -188,6 +199,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.pollRestic(ctx, resticKnown) })
 	work.Go(func() { a.renewCredentials(ctx) })
 	work.Go(func() { a.recordUsage(ctx) })
+	go a.space.Run(ctx) // it only reads, and a disk that hangs must not keep the agent from stopping
 	work.Go(func() { a.watchSymptoms(ctx) })
 	awaitFirst(ctx, runtimesKnown, resticKnown)
 	facts := session.NewFacts(a.facts())
@@ -272,6 +284,7 @@ func (a *Agent) Evict(ctx context.Context) {
 	defer a.keeping.Unlock()
 	a.isEvicted = true
 	a.archive.Resize(0)
+	a.history.Close()
 	a.worker.Keep(nil)
 	a.worker.Assign(&api.Assignments{Full: true})
 }

@@ -69,6 +69,12 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 			return &api.Answer{Error: err.Error()}
 		}
 		return &api.Answer{Usage: all}
+	case *api.Ask_History:
+		history, err := a.history.Answer(ctx, k.History)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{History: history}
 	case *api.Ask_Load:
 		load, err := a.load(ctx, k.Load)
 		if err != nil {

@@ -22,9 +22,13 @@ func (a *Agent) reportUsage(ctx context.Context, q *api.UsageQuery) (*api.NodeUs
 	u.InFlight = totals.GetInFlight()
 	u.RuntimeCalls = a.worker.RuntimeCalls()
 	usage.Filter(u, q)
+	spaces := a.space.Tasks()
+	for _, t := range u.Tasks {
+		t.Space = spaces[t.TaskId]
+	}
 	if q.History {
-		a.history.Fill(u)
-		u.Traffic = a.history.Traffic(q)
+		a.lastHour.Fill(u)
+		u.Traffic = a.lastHour.Traffic(q)
 	}
 	return u, nil
 }
@@ -50,13 +54,15 @@ func (a *Agent) usedNow() (*api.NodeUsage, error) {
 
 // recordUsage records what this node and its tasks use, and the node's traffic, until ctx ends.
 func (a *Agent) recordUsage(ctx context.Context) {
-	a.history.StartedAt = a.worker.StartedAt
+	a.lastHour.StartedAt = a.worker.StartedAt
+	defer a.history.Close()
+	r := recording{began: time.Now()}
 	ticker := time.NewTicker(usage.Interval) // pauses would drift by the time that each sample takes
 	defer ticker.Stop()
 	for failed := false; ; {
 		u, err := a.usedNow()
 		if err == nil {
-			a.history.Add(u, a.totals(ctx))
+			a.record(ctx, &r, u)
 		} else if !failed {
 			a.cfg.Logger.Warn("cannot record what this host uses", "error", err)
 		}

@@ -43,6 +43,9 @@ type Task struct {
 	FilledFolders []*api.FilledFolder
 }
 
+// ServiceID returns the id of the task's service, such as "shop/web".
+func (t *Task) ServiceID() string { return t.Stack + "/" + t.Service }
+
 // Owner returns the stack that a network of t belongs to: t's own or, if the network is shared, another.
 func (t *Task) Owner(n *api.TaskNetwork) (stack string) {
 	if stack, _, ok := strings.Cut(n.Id, "/"); ok {
@@ -157,6 +160,14 @@ type Processes struct {
 	Cgroup  string // the path of the cgroup that the task has to itself contains this
 	Reaper  int    // the pid of a process task's supervisor, which adopts orphans; 0 for a container
 	Network bool   // they have a network namespace to themselves
+}
+
+// Place is where a task writes to its host's disks.
+type Place struct {
+	Kind string // api.ConsumerLayer, api.ConsumerLog or api.ConsumerVolume
+	// Path is a folder of the host. For a log, it is the beginning of the paths of its files.
+	Path   string
+	Target string // of a volume: where the task has it mounted
 }
 
 // Line is one line of a task's output, without its newline.

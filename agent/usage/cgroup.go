@@ -75,25 +75,27 @@ func (g *group) cpu(buf []byte) (float64, error) {
 	return float64(n) / 1e9, err
 }
 
-// memory returns the bytes in use, without those of files that weren't used recently, like `docker stats`.
-func (g *group) memory(buf []byte) (uint64, error) {
+// memory returns the bytes in use, without those of files that weren't used recently, like `docker stats`. anonymous is
+// the part that the kernel can't take back.
+func (g *group) memory(buf []byte) (used, anonymous uint64, err error) {
 	text, err := g.read(buf, "memory.current", "memory", "memory.usage_in_bytes")
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	used, err := number(text)
-	if err != nil {
-		return 0, err
-	}
-	name := "total_inactive_file"
-	if g.unified != "" {
-		name = "inactive_file"
+	if used, err = number(text); err != nil {
+		return 0, 0, err
 	}
 	if text, err = g.read(buf, "memory.stat", "memory", "memory.stat"); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	files, err := field(text, name)
-	return used - min(files, used), err
+	inactiveName, privateName, sharedName := "total_inactive_file", "total_rss", "total_shmem"
+	if g.unified != "" {
+		inactiveName, privateName, sharedName = "inactive_file", "anon", "shmem"
+	}
+	inactive, err := field(text, inactiveName)
+	private, _ := field(text, privateName) // a line that an old kernel lacks counts nothing
+	shared, _ := field(text, sharedName)
+	return used - min(inactive, used), private + shared, err
 }
 
 // disk returns the bytes that were read from and written to block devices. With version 1, which doesn't know who wrote

@@ -37,3 +37,13 @@ func (r *Reader) Node(dir string) (*api.NodeUsage, error) {
 		DiskTotal:   disk.Used + disk.Free, // without what is reserved for root, like df's percentage
 	}, nil
 }
+
+// MemoryPressure returns the share of the last ten seconds in which some process waited for memory, or nil if the
+// kernel doesn't say. See Documentation/accounting/psi.rst in the kernel's source.
+func (r *Reader) MemoryPressure() *float32 {
+	stats, err := r.proc.PSIStatsForResource("memory")
+	if err != nil || stats.Some == nil {
+		return nil
+	}
+	return new(float32(stats.Some.Avg10 / 100))
+}

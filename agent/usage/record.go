@@ -38,9 +38,20 @@ type series struct {
 	memory     []uint64
 }
 
+// Change is what has happened between two samples.
+type Change struct {
+	Seconds  float64            // since the last sample; 0: there is none to compare with
+	CPUs     float32            // in use on the host
+	TaskCPUs map[string]float32 // by id
+	// Traffic has the failures and latencies of each version. They were counted during TrafficSeconds, which is longer
+	// than Seconds if the proxy has missed samples.
+	Traffic        []*api.ServiceTraffic
+	TrafficSeconds float64
+}
+
 // Add adds what is used now, and the proxy's counters, which are nil if they are unavailable. It must be called once
 // per Interval.
-func (r *Recorder) Add(u *api.NodeUsage, totals *api.TotalsResponse) {
+func (r *Recorder) Add(u *api.NodeUsage, totals *api.TotalsResponse) Change {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := u.Time.AsTime()
@@ -50,8 +61,10 @@ func (r *Recorder) Add(u *api.NodeUsage, totals *api.TotalsResponse) {
 	}
 	previous := r.last
 	r.last = now
-	r.node.add(u.CpuSeconds, u.MemoryUsed, seconds)
-	r.traffic.add(totals, seconds > 0)
+	change := Change{Seconds: seconds, TaskCPUs: make(map[string]float32, len(u.Tasks))}
+	change.CPUs = r.node.add(u.CpuSeconds, u.MemoryUsed, seconds)
+	change.TrafficSeconds = seconds + float64(r.traffic.uncounted)*Interval.Seconds()
+	change.Traffic = r.traffic.add(totals, seconds > 0)
 	before := r.tasks
 	r.tasks = make(map[string]*series, len(u.Tasks))
 	for _, t := range u.Tasks {
@@ -64,26 +77,29 @@ func (r *Recorder) Add(u *api.NodeUsage, totals *api.TotalsResponse) {
 				elapsed = 0
 			}
 		}
-		s.add(t.CpuSeconds, t.Memory, elapsed)
+		change.TaskCPUs[t.TaskId] = s.add(t.CpuSeconds, t.Memory, elapsed)
 		r.tasks[t.TaskId] = s
 	}
+	return change
 }
 
-// add adds a sample. seconds is the time since the one before; 0: it has none.
-func (s *series) add(cpuSeconds float64, memory uint64, seconds float64) {
+// add adds a sample, and returns the CPUs in use since the one before. seconds is the time since then; 0: it has none.
+func (s *series) add(cpuSeconds float64, memory uint64, seconds float64) (cpus float32) {
 	used := cpuSeconds - s.cpuSeconds
 	if used < 0 { // the counter was restarted
 		used = cpuSeconds
 	}
 	s.cpuSeconds = cpuSeconds
 	if seconds == 0 {
-		return
+		return 0
 	}
-	s.cpus = append(s.cpus, float32(used/seconds))
+	cpus = float32(used / seconds)
+	s.cpus = append(s.cpus, cpus)
 	s.memory = append(s.memory, memory)
 	if n := len(s.cpus) - maxIntervals; n > 0 {
 		s.cpus, s.memory = s.cpus[n:], s.memory[n:]
 	}
+	return cpus
 }
 
 // Fill sets the histories of the host and its tasks.

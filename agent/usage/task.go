@@ -74,7 +74,7 @@ func (r *reading) readCgroup(p *part, buf []byte) *api.TaskUsage {
 		cpu = r.sum(r.processes(p.of)).CpuSeconds // with those that have ended
 	}
 	u := &api.TaskUsage{CpuSeconds: cpu, Processes: uint32(len(pids))}
-	if u.Memory, err = p.group.memory(buf); err != nil {
+	if u.Memory, u.MemoryAnonymous, err = p.group.memory(buf); err != nil {
 		for _, pid := range pids {
 			u.Memory += r.memory(pid, buf)
 		}

@@ -32,34 +32,38 @@ type trafficCount struct {
 }
 
 // add adds a sample of the proxy's counters, which are nil if they are unavailable. If the sample doesn't end an
-// interval, its requests count toward the next one.
-func (t *traffic) add(totals *api.TotalsResponse, endsInterval bool) {
+// interval, its requests count toward the next one. It returns the traffic that it has counted.
+func (t *traffic) add(totals *api.TotalsResponse, endsInterval bool) (counted []*api.ServiceTraffic) {
 	if endsInterval {
 		t.intervals = append(t.intervals, nil)
 		t.uncounted++
 	}
 	needsBaseline := t.last == nil
 	if totals != nil && (endsInterval || needsBaseline) {
-		t.count(totals)
+		counted = t.count(totals)
 	}
 	for len(t.intervals) > maxIntervals || t.counts > maxCounts {
 		t.counts -= len(t.intervals[0])
 		t.intervals = slices.Delete(t.intervals, 0, 1)
 	}
+	return counted
 }
 
-// count adds the traffic since the last counted sample to the intervals that have ended since.
-func (t *traffic) count(totals *api.TotalsResponse) {
+// count adds the traffic since the last counted sample to the intervals that have ended since, and returns it.
+func (t *traffic) count(totals *api.TotalsResponse) (counted []*api.ServiceTraffic) {
 	now := make(map[version]*api.ServiceTraffic, len(totals.Services))
 	for _, s := range totals.Services {
 		v := version{s.Service, s.Version}
 		now[v] = s
 		if t.last != nil { // the proxy may have run for days before the first sample
-			t.spread(v, increase(t.last[v], s))
+			more := increase(t.last[v], s)
+			t.spread(v, more)
+			counted = append(counted, more)
 		}
 	}
 	t.last = now
 	t.uncounted = 0
+	return counted
 }
 
 // increase returns the failures and latencies that were counted between two samples. last may be nil.
@@ -67,7 +71,10 @@ func increase(last, now *api.ServiceTraffic) *api.ServiceTraffic {
 	if now.Failures < last.GetFailures() || len(now.Latency) < len(last.GetLatency()) {
 		return now // the counters were restarted
 	}
-	diff := &api.ServiceTraffic{Failures: now.Failures - last.GetFailures(), Latency: slices.Clone(now.Latency)}
+	diff := &api.ServiceTraffic{
+		Service: now.Service, Version: now.Version,
+		Failures: now.Failures - last.GetFailures(), Latency: slices.Clone(now.Latency),
+	}
 	for i, n := range last.GetLatency() {
 		if now.Latency[i] < n {
 			return now // likewise

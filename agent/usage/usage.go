@@ -123,6 +123,7 @@ func (r *Reader) totals(now map[string]map[task.Processes]*part) []*api.TaskUsag
 		for _, p := range running {
 			count(sum, p.usage)
 			sum.Memory += p.usage.Memory
+			sum.MemoryAnonymous += p.usage.MemoryAnonymous
 			sum.Processes += p.usage.Processes
 			sum.Network = cmp.Or(p.usage.Network, sum.Network) // all parts share one
 		}

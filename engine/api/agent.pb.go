@@ -4947,7 +4947,8 @@ type TaskUsage struct {
 	DiskWritten uint64                 `protobuf:"varint,6,opt,name=disk_written,json=diskWritten,proto3" json:"disk_written,omitempty"` // as disk_read
 	Network     *NetworkUsage          `protobuf:"bytes,7,opt,name=network,proto3" json:"network,omitempty"`                             // unset: it uses the network of the host
 	History     *UsageHistory          `protobuf:"bytes,8,opt,name=history,proto3" json:"history,omitempty"`
-	// The part of `memory` that isn't cached files. The kernel can't take it back, except by swapping.
+	// The part of `memory` that isn't cached files. The kernel can't take it back, except by swapping. It is 0 for a
+	// process that has no cgroup.
 	MemoryAnonymous uint64     `protobuf:"varint,9,opt,name=memory_anonymous,json=memoryAnonymous,proto3" json:"memory_anonymous,omitempty"`
 	Space           *TaskSpace `protobuf:"bytes,10,opt,name=space,proto3" json:"space,omitempty"` // unset: it hasn't been measured yet, or can't be
 	unknownFields   protoimpl.UnknownFields

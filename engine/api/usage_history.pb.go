@@ -613,8 +613,9 @@ type Consumer struct {
 	Name    string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`       // id of the task or of the volume; empty for `tasks`
 	// In the unit of the resource: bytes, inodes, or thousandths of a CPU.
 	Amount        uint64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
-	Growth        uint64 `protobuf:"varint,5,opt,name=growth,proto3" json:"growth,omitempty"` // since Shortage.compared_to
-	Files         uint64 `protobuf:"varint,6,opt,name=files,proto3" json:"files,omitempty"`   // only in a DiskPoint, where `amount` is bytes
+	Growth        uint64 `protobuf:"varint,5,opt,name=growth,proto3" json:"growth,omitempty"`                        // since Shortage.compared_to
+	Files         uint64 `protobuf:"varint,6,opt,name=files,proto3" json:"files,omitempty"`                          // only in a DiskPoint, where `amount` is bytes
+	TaskEnded     bool   `protobuf:"varint,7,opt,name=task_ended,json=taskEnded,proto3" json:"task_ended,omitempty"` // of a layer or a log in a Shortage
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -691,8 +692,15 @@ func (x *Consumer) GetFiles() uint64 {
 	return 0
 }
 
-// Shortage is a resource that a node lacks, or expects to lack within a week. Its figures change at most once an hour,
-// as each change is an entry in the engines' log.
+func (x *Consumer) GetTaskEnded() bool {
+	if x != nil {
+		return x.TaskEnded
+	}
+	return false
+}
+
+// Shortage is a resource that a node lacks, or expects to lack within a week. Its figures are only updated once they
+// are outdated, as each change is an entry in the engines' log.
 type Shortage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// disk | inodes | memory | cpu
@@ -711,6 +719,7 @@ type Shortage struct {
 	// The time since which their growth counts; unset: the history is too short.
 	ComparedTo    *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=compared_to,json=comparedTo,proto3" json:"compared_to,omitempty"`
 	MeasuredAt    *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=measured_at,json=measuredAt,proto3" json:"measured_at,omitempty"`
+	Growth        uint64                 `protobuf:"varint,13,opt,name=growth,proto3" json:"growth,omitempty"` // of `used` since compared_to
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +838,13 @@ func (x *Shortage) GetMeasuredAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Shortage) GetGrowth() uint64 {
+	if x != nil {
+		return x.Growth
+	}
+	return 0
+}
+
 var File_engine_api_usage_history_proto protoreflect.FileDescriptor
 
 const file_engine_api_usage_history_proto_rawDesc = "" +
@@ -891,14 +907,16 @@ const file_engine_api_usage_history_proto_rawDesc = "" +
 	"\rfailures_peak\x18\v \x01(\x02B\x04\x88\xb5\x18\x0eR\ffailuresPeak\x12'\n" +
 	"\ffirst_bucket\x18\f \x01(\rB\x04\x88\xb5\x18\x0eR\vfirstBucket\x12\x1e\n" +
 	"\alatency\x18\r \x03(\x04B\x04\x88\xb5\x18\x0eR\alatency\x12'\n" +
-	"\flatency_peak\x18\x0e \x01(\rB\x04\x88\xb5\x18\x0eR\vlatencyPeak\"\xce\x01\n" +
+	"\flatency_peak\x18\x0e \x01(\rB\x04\x88\xb5\x18\x0eR\vlatencyPeak\"\xf7\x01\n" +
 	"\bConsumer\x12\x1c\n" +
 	"\x04kind\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x04kind\x12\"\n" +
 	"\aservice\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\aservice\x12\x1c\n" +
 	"\x04name\x18\x03 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x04name\x12 \n" +
 	"\x06amount\x18\x04 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06amount\x12 \n" +
 	"\x06growth\x18\x05 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06growth\x12\x1e\n" +
-	"\x05files\x18\x06 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05files\"\xd5\x04\n" +
+	"\x05files\x18\x06 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05files\x12'\n" +
+	"\n" +
+	"task_ended\x18\a \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\ttaskEnded\"\xf7\x04\n" +
 	"\bShortage\x12$\n" +
 	"\bresource\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bresource\x12\x1c\n" +
 	"\x04path\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x04path\x12\"\n" +
@@ -915,7 +933,8 @@ const file_engine_api_usage_history_proto_rawDesc = "" +
 	"\vcompared_to\x18\v \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
 	"comparedTo\x12E\n" +
 	"\vmeasured_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
-	"measuredAtB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"measuredAt\x12 \n" +
+	"\x06growth\x18\r \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06growthB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_usage_history_proto_rawDescOnce sync.Once

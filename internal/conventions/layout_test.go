@@ -319,7 +319,11 @@ var may = map[string][]string{
 		"agent/worker", "engine/api/volumeorders", "internal/restic",
 		"agent/backup/scratch", "agent/volume/copier", "agent/volume/follow", "agent/backup/freeze",
 	},
-	"agent/symptom": {"engine/api", "agent/usage", "internal/traffic"},
+	"agent/forecast":            {"engine/api"},
+	"agent/history":             {"engine/api", "agent/retention"},
+	"agent/history/historytest": {"engine/api", "agent/history"},
+	"agent/space":               {"engine/api", "agent/task"},
+	"agent/symptom":             {"engine/api", "agent/usage", "internal/traffic"},
 	"agent/backup/scratch": {
 		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier",
 	},
@@ -546,6 +550,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"internal/credential":          nil,
 	"engine/volume/drain":          nil,
 	"agent/symptom":                nil,
+	"agent/forecast":               nil,
 	"internal/traffic":             nil,
 	"engine/monitor/problem":       nil,
 	"engine/monitor/review":        nil,
@@ -688,7 +693,7 @@ func arrows(t *testing.T, f file) {
 		}
 		if to == "engine/simulate/simtest" || to == "agent/runtime/runtimetest" || to == "engine/certs/acme/testca" ||
 			to == "engine/control/loop/looptest" || to == "internal/testseed" ||
-			to == "engine/security/login/testprovider" || to == "cmd/e2e" {
+			to == "engine/security/login/testprovider" || to == "agent/history/historytest" || to == "cmd/e2e" {
 			t.Errorf("%s imports %s, which is for tests", f.name, to)
 		}
 		explainsRows := to == "engine/state/phrase" || to == "engine/state/presence"

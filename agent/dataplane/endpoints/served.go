@@ -1,6 +1,8 @@
 package endpoints
 
 import (
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 )
 
@@ -20,4 +22,11 @@ func (p *Controller) ServedPorts() map[string][]*api.Target {
 		}
 	}
 	return all
+}
+
+// StackCreatedAt returns when the stack of a service was created, or nil if the table doesn't say.
+func (p *Controller) StackCreatedAt(service string) *timestamppb.Timestamp {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.table.services[service].GetStackCreatedAt()
 }

@@ -55,9 +55,14 @@ type Cleaner struct {
 	Kept   func(context.Context) (*api.ListKeptImagesResponse, error) // asks the leader
 	Logger *slog.Logger
 
-	removing  locks.Set                 // by Docker's id of an image
-	removedAt atomic.Pointer[time.Time] // of the latest removal
+	removing   locks.Set                 // by Docker's id of an image
+	removedAt  atomic.Pointer[time.Time] // of the latest removal
+	unusedSize atomic.Uint64
 }
+
+// UnusedSize returns the size of the images that the cleaner will remove by itself, as of its last pass. Removing them
+// frees less than that if they share layers.
+func (c *Cleaner) UnusedSize() uint64 { return c.unusedSize.Load() }
 
 const (
 	passInterval = time.Hour

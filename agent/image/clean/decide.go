@@ -143,3 +143,16 @@ func next(all []candidate, now time.Time, diskUse float64) int {
 	}
 	return -1
 }
+
+// removableSize returns the total size of the images that will be removed without an operator.
+func removableSize(all []candidate, neighbor string) (size uint64) {
+	if neighbor != "" {
+		return 0
+	}
+	for _, c := range all {
+		if !c.kept {
+			size += c.image.Size
+		}
+	}
+	return size
+}

@@ -53,8 +53,12 @@ func (c *Cleaner) pass(ctx context.Context, diskUse func(context.Context) (float
 	defer cancel()
 	defer c.Ledger.save()
 	all, neighbor, err := c.survey(ctx)
-	if err != nil || len(all) == 0 {
+	if err != nil {
 		return err
+	}
+	defer func() { c.unusedSize.Store(removableSize(all, neighbor)) }()
+	if len(all) == 0 {
+		return nil
 	}
 	var failed []error
 	for ctx.Err() == nil {

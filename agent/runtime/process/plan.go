@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,7 +66,7 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 	}
 	var own []string // the task's folders in r.cfg.Dir
 	if l.Dir == "" {
-		l.Dir = filepath.Join(dir, "work")
+		l.Dir = workPath(dir)
 		own = append(own, l.Dir)
 		if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 			return nil, err

@@ -47,7 +47,7 @@ func (d *Daemon) keepAgent(ctx context.Context) error {
 		Engines: d.engines, TLS: d.wallet.Client(ca.ProtoHTTP), Peers: peers,
 		Trust: d.trust, Trusts: d.trustChanged.C(), Membership: d.setMembership, Refused: d.refused,
 		LogDir: filepath.Join(d.folder.Dir, datadir.LogArchive), LogArchiveSize: m.LogArchiveSize,
-		Version: d.cfg.Version, Logger: d.log,
+		HistoryDir: filepath.Join(d.folder.Dir, datadir.UsageHistory), Version: d.cfg.Version, Logger: d.log,
 	})
 	if err != nil {
 		return err

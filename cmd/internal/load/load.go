@@ -57,7 +57,22 @@ type Task struct {
 	Read      float64 `json:"read_bytes_per_second"`
 	Written   float64 `json:"written_bytes_per_second"`
 
+	// What it takes up on disks, as in api.TaskSpace; nil: that isn't known.
+	Layer   *uint64 `json:"layer_bytes,omitempty"`
+	Log     *uint64 `json:"log_bytes,omitempty"`
+	Volumes *uint64 `json:"volumes_bytes,omitempty"`
+
 	Network bool `json:"-"` // it has one of its own
+}
+
+// Space returns how many bytes the task is known to take up on disks.
+func (t *Task) Space() (bytes uint64) {
+	for _, size := range []*uint64{t.Layer, t.Log, t.Volumes} {
+		if size != nil {
+			bytes += *size
+		}
+	}
+	return bytes
 }
 
 // Between returns what the nodes that answered both times used in between.
@@ -137,7 +152,7 @@ func tasksBetween(last, now []*api.TaskUsage, seconds float64) (tasks []*Task) {
 // taskBetween returns what a task used in the seconds between two answers. last is nil if it was started in between.
 func taskBetween(last, now *api.TaskUsage, seconds float64) *Task {
 	rate := func(last, now uint64) float64 { return rise(float64(last), float64(now)) / seconds }
-	return &Task{
+	t := &Task{
 		Task: now.TaskId, CPU: 100 * rise(last.GetCpuSeconds(), now.CpuSeconds) / seconds,
 		Memory: now.Memory, Processes: now.Processes, Network: now.Network != nil,
 		Received: rate(last.GetNetwork().GetReceived(), now.Network.GetReceived()),
@@ -145,6 +160,10 @@ func taskBetween(last, now *api.TaskUsage, seconds float64) *Task {
 		Read:     rate(last.GetDiskRead(), now.DiskRead),
 		Written:  rate(last.GetDiskWritten(), now.DiskWritten),
 	}
+	if s := now.Space; s != nil {
+		t.Layer, t.Log, t.Volumes = s.Layer, &s.Log, &s.Volumes
+	}
+	return t
 }
 
 // add adds the requests to one version on one node in the seconds between two answers. last is nil if the first request

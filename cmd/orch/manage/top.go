@@ -28,22 +28,28 @@ func topCommand() *cobra.Command {
 		Use: "top [STACK | STACK/SERVICE]", Short: "Show live resource usage of nodes, " +
 			"services and tasks", Args: cli.UpTo(1),
 		Long: `Show the CPU, memory, network and disk that nodes, services and tasks use, and
-the requests to services, refreshed every second. The keys c, m, r and n sort by
-CPU, memory, requests and name; / filters by name, the arrows scroll, q quits.
-Without a terminal, or with --once, it measures for one second and exits.
+the requests to services, refreshed every second. The keys c, m, r, d and n sort
+by CPU, memory, requests, disk and name; / filters by name, the arrows scroll, q
+quits. Without a terminal, or with --once, it measures for one second and exits.
 
 For a task or service, a CPU % of 100 is one CPU; for a node, it is all CPUs.
 MEM excludes files in the page cache that weren't used recently. A task's
 figures include its sidecars; a task on the host's network has no RECV/S or
 SENT/S. REQUESTS/S counts requests through published ports and routes, or
-connections for TCP ports.`,
+connections for TCP ports.
+
+LAYER is the size of what a task has written outside its mounts, LOG of its
+output, and VOLUMES of the volumes and host folders that it may write to. These
+appear within a minute of its start. They may be minutes old, or hours if a task
+has millions of files.`,
 		Example: `  orch top
   orch top shop --sort memory
+  orch top --sort disk --once
   orch top shop/web -o json | jq .services[0].p99_seconds`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !slices.Contains(topOrders, order) {
-			return cli.Exit(2, fmt.Sprintf("orch: --sort %s: want cpu, memory, requests or name", order))
+			return cli.Exit(2, fmt.Sprintf("orch: --sort %s: want cpu, memory, requests, disk or name", order))
 		}
 		client, err := clients.Connect(cmd.Context())
 		if err != nil {
@@ -66,7 +72,7 @@ connections for TCP ports.`,
 		fmt.Fprint(cmd.OutOrStdout(), loadText(l, 0, output == "wide"))
 		return printAsleep(cmd, client, t.target())
 	}
-	cmd.Flags().StringVar(&order, "sort", "cpu", "`order` of the tables: cpu, memory, requests or name")
+	cmd.Flags().StringVar(&order, "sort", "cpu", "`order` of the tables: cpu, memory, requests, disk or name")
 	cmd.Flags().BoolVar(&once, "once", false, "measure for one second, print the result and exit")
 	cli.OutputFlag(cmd, &output)
 	return cmd

@@ -16,11 +16,11 @@ import (
 )
 
 // topOrders has the values of `orch top --sort`.
-var topOrders = []string{"cpu", "memory", "requests", "name"}
+var topOrders = []string{"cpu", "memory", "requests", "disk", "name"}
 
 // sortLoad sorts the tables by one of topOrders, the largest value first, and what is equal by name.
 func sortLoad(l *load.Load, order string) {
-	key := func(cpu float64, memory uint64, requests float64) float64 {
+	key := func(cpu float64, memory uint64, requests float64, disk uint64) float64 {
 		switch order {
 		case "cpu":
 			return cpu
@@ -28,13 +28,15 @@ func sortLoad(l *load.Load, order string) {
 			return float64(memory)
 		case "requests":
 			return requests
+		case "disk":
+			return float64(disk)
 		}
 		return 0 // all are equal, so the names decide
 	}
-	service := func(x *load.Service) float64 { return key(x.CPU, x.Memory, x.Requests) }
+	service := func(x *load.Service) float64 { return key(x.CPU, x.Memory, x.Requests, 0) }
 	// Only services count requests, so the other tables fall back to their CPU usage.
-	node := func(x *load.Node) float64 { return key(x.CPU, x.Memory, x.CPU) }
-	task := func(x *load.Task) float64 { return key(x.CPU, x.Memory, x.CPU) }
+	node := func(x *load.Node) float64 { return key(x.CPU, x.Memory, x.CPU, x.Disk) }
+	task := func(x *load.Task) float64 { return key(x.CPU, x.Memory, x.CPU, x.Space()) }
 	slices.SortFunc(l.Nodes, func(a, b *load.Node) int {
 		return cmp.Or(cmp.Compare(node(b), node(a)), cli.CompareIDs(a.Node, b.Node))
 	})
@@ -114,6 +116,7 @@ func taskRows(l *load.Load, wide bool) [][]string {
 	if wide {
 		tasks[0] = append(tasks[0], "PROCESSES")
 	}
+	tasks[0] = append(tasks[0], "LAYER", "LOG", "VOLUMES")
 	for _, t := range l.Tasks {
 		row := []string{
 			t.Task, t.Node, decimal(t.CPU), bytesize.Short(t.Memory), "-", "-",
@@ -125,9 +128,17 @@ func taskRows(l *load.Load, wide bool) [][]string {
 		if wide {
 			row = append(row, fmt.Sprint(t.Processes))
 		}
+		row = append(row, sizeIfKnown(t.Layer), sizeIfKnown(t.Log), sizeIfKnown(t.Volumes))
 		tasks = append(tasks, row)
 	}
 	return tasks
+}
+
+func sizeIfKnown(bytes *uint64) string {
+	if bytes == nil {
+		return "-"
+	}
+	return bytesize.Short(*bytes)
 }
 
 // minTableLines has room for the header, one row, and the line that counts the others.

@@ -42,6 +42,9 @@ const BackupCache = "cluster-backup"
 // LogArchive is the folder in which an agent keeps the logs of ended tasks.
 const LogArchive = "log-archive"
 
+// UsageHistory is the folder in which an agent keeps what its host and its tasks have used.
+const UsageHistory = "usage-history"
+
 // Folder is an open data directory.
 type Folder struct {
 	Dir         string
@@ -158,7 +161,7 @@ func (f *Folder) Leave() error {
 	failed := f.removeLayers()
 	names := []string{
 		"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots",
-		BackupCache, restoredFile, Clock, LogArchive,
+		BackupCache, restoredFile, Clock, LogArchive, UsageHistory,
 	}
 	for _, name := range names {
 		failed = errors.Join(failed, os.RemoveAll(f.path(name)))

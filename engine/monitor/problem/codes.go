@@ -27,6 +27,9 @@ const (
 	CodeAddressLost           Code = "address_lost"
 	CodeRuntimeUnusable       Code = "runtime_unusable"
 	CodeDiskFull              Code = "disk_full"
+	CodeDiskFilling           Code = "disk_filling"
+	CodeMemoryShort           Code = "memory_short" // of a node or a service
+	CodeCPUSaturated          Code = "cpu_saturated"
 	CodePortClosed            Code = "port_taken"
 	CodeNetworkFailing        Code = "network_failing"
 	CodeCertificateNotRenewed Code = "certificate_not_renewed" // of a node or a route

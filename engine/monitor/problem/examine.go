@@ -30,6 +30,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	for _, s := range ev.Stacks {
 		ev.examineStack(s, add)
 	}
+	ev.examineLeaks(add)
 	ev.examineStandings(add)
 	ev.examineForwardAuth(add)
 	ev.examineCertificates(add)

@@ -36,8 +36,8 @@ type Finding struct {
 	cause        Subject // the node or service whose outage explains this finding, if any
 	usedBy       Subject // a service that uses the volume; see regroup
 	isNews       bool    // it began so long after its cause that the alarm for that can't speak for it
-	networkCheck string  // the kind of check that has failed; each is raised and ended on its own
-	failedChecks int     // how many of that kind
+	part         string  // such as a kind of network check, or a disk; each is raised and ended on its own
+	failedChecks int     // how many network checks of that kind have failed
 	signature    signature
 
 	firstCrash time.Time // of a service whose only task keeps crashing; otherwise zero

@@ -40,7 +40,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		problem := fmt.Sprintf("a network check failed (%s)", check)
 		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
 			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
-		found.networkCheck = f.What
+		found.part = f.What
 		found.failedChecks = count[kind{f.Node, f.What}]
 		add(found)
 	}

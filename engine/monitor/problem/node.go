@@ -84,7 +84,7 @@ func (ev *Evidence) examineNode(n *api.Node, add func(Finding)) {
 		add(unfit)
 	}
 	ev.examineRuntimes(n, add)
-	ev.examineDisks(n, add)
+	ev.examineShortages(n, add)
 	if why := spec.WhyIsolated(n); why != "" && ev.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers",
 			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`).withDetail(why))
@@ -122,8 +122,9 @@ func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 	}
 }
 
-// examineDisks adds the disks of a node that are nearly full. The runtime process keeps its files in orch's data
-// folder, which is usually on the same disk as Docker's. So that disk is only reported if Docker's isn't.
+// examineDisks adds the disks that a node's runtimes call nearly full. Older agents report no others, and no task may be
+// using Docker's yet. The runtime process keeps its files in orch's data folder, which is usually on the same disk as
+// Docker's. So that disk is only reported if Docker's isn't.
 func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	full := map[string][]string{} // folders, by runtime

@@ -28,7 +28,7 @@ var unreadyReasons = []Code{CodeOutOfMemory, CodeOutOfPids, CodeTaskPaused, Code
 
 // id returns the id of a finding's row.
 func (f Finding) id() string {
-	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s", f.Subject.Kind, f.Subject.ID, rowCode(f.Code), f.networkCheck))
+	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s", f.Subject.Kind, f.Subject.ID, rowCode(f.Code), f.part))
 }
 
 // rowCode returns the code that stands for all those which share a row with this one.

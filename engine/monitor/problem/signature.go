@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
@@ -55,7 +56,11 @@ func (ev *Evidence) occurrenceOf(f Finding) string {
 		return fmt.Sprint(ev.nodeNamed(f.Subject.ID).GetStatusSince().GetSeconds())
 	case CodePortClosed, CodeRuntimeUnusable:
 		return f.Group // it lacks the details, such as the id of the process that holds the port
-	case CodeDiskFull, CodeServiceConflict:
+	case CodeDiskFull:
+		return cmp.Or(f.Group, f.Problem) // the disk, without its figures
+	case CodeDiskFilling:
+		return f.part
+	case CodeServiceConflict:
 		return f.Problem // a number in it is a port, or part of a name
 	case CodeTaskWarning, CodeServiceWarning, CodeEngineUnfit, CodeImageMissing, CodeAuthStopped, CodeInMaintenance,
 		CodeVolumeUnusable:

@@ -1,0 +1,64 @@
+package problem
+
+import (
+	"orch/engine/api"
+	"orch/internal/shellwords"
+)
+
+// diskShortage returns the finding about a disk that lacks space or inodes, or will soon.
+func (ev *Evidence) diskShortage(n *api.Node, s *api.Shortage) Finding {
+	node := subject(KindNode, n.Name)
+	disk := "the disk of " + s.Path
+	if s.Path == "/" {
+		disk = "the root disk"
+	}
+	isNearlyOut, willBeOut := " is nearly full", " will be full "
+	if s.Resource == api.ResourceInodes {
+		isNearlyOut, willBeOut = " has nearly no inodes left for new files", " will have no inodes left for new files "
+	}
+	detail := useText(s) + ev.consumersText(s)
+	if s.NearlyFull {
+		return node.finding(CodeDiskFull, disk+isNearlyOut+", so writes may fail", ev.diskAdvice(s)).withDetail(detail)
+	}
+	f := shortageNote(node, CodeDiskFilling, disk+willBeOut+ev.forecastText(s)+"; "+detail, ev.diskAdvice(s))
+	f.part = s.Resource + " " + s.Path
+	return f
+}
+
+// diskAdvice says how to make room on a disk, depending on what takes it up.
+func (ev *Evidence) diskAdvice(s *api.Shortage) string {
+	du := "du -xh -d 2"
+	if s.Resource == api.ResourceInodes {
+		du = "du -x --inodes -d 2"
+	}
+	c := culpritOf(s)
+	if c == nil {
+		advice := "on its host, `" + du + " " + shellwords.Quote(s.Path) + "` shows what takes it up; " +
+			"delete that, or enlarge the disk"
+		if ev.NeedsDocker() {
+			advice += "; `orch image prune` removes unused images"
+		}
+		return advice
+	}
+	isContainer := ev.serviceOf(subject(KindService, c.Service)).GetRuntime() == api.RuntimeDocker
+	switch {
+	case c.TaskEnded && isContainer:
+		return "its container is kept for debugging; on its host, `docker container prune --filter " +
+			shellwords.Quote("label=orch.task="+c.Name) + "` removes it"
+	case c.TaskEnded:
+		return "its files are kept for debugging, until its service has replaced a few more tasks; " +
+			"make room by deleting other data, or enlarge the disk"
+	case c.Kind == api.ConsumerLayer:
+		return "the task writes outside its volumes; delete those files with `orch exec " + shellwords.Quote(c.Name) +
+			"`, or enlarge the disk"
+	case c.Kind == api.ConsumerLog:
+		return "`orch logs " + shellwords.Quote(c.Name) + " --tail 20` shows what it writes; " +
+			"a lower `max-size` in its option `log` limits that"
+	case isHostFolder(c):
+		return "on its host, `" + du + " " + shellwords.Quote(c.Name) + "` shows what takes it up; " +
+			"delete that, or enlarge the disk"
+	default:
+		return "delete data in the volume, enlarge the disk, or move it to a node with more room with " +
+			"`orch volume move " + c.Name + " NODE`"
+	}
+}
