@@ -158,6 +158,11 @@
   paths: [agent/logs, cmd/e2e/hosts/log_archive_test.go]
 
 - target: test-hosts
+  run: [RoomOnAHost]
+  time: 4m
+  paths: [agent/space, agent/forecast, agent/history, agent/shortages.go, cmd/e2e/hosts/room_test.go]
+
+- target: test-hosts
   run: [Problems]
   time: 27m
   note: RUN=Problems/NAME repeats one fault.

@@ -13,10 +13,13 @@ import (
 const (
 	// horizon is how far a forecast looks ahead.
 	horizon = 7 * span.Day
-	// reportedHorizon replaces it for a shortage that has been reported.
-	reportedHorizon = 14 * span.Day
+	// reportedHorizon replaces it for a shortage that has been reported. A weekend without growth leaves a third of
+	// the rate that three working days have.
+	reportedHorizon = 3 * horizon
 	// runawayHorizon replaces it for growth that has only lasted for an hour.
 	runawayHorizon = 6 * time.Hour
+	// runawayHours is trend.hours of such growth.
+	runawayHours = 2
 
 	hoursPerDay, hoursPerWeek = 24, 7 * 24
 )
@@ -63,6 +66,7 @@ func (t trend) describe(s *api.Shortage, now time.Time) {
 	if t.exists() {
 		s.GrowthPerDay = uint64(t.perDay)
 		s.EndsAt = timestamppb.New(now.Add(t.left))
+		s.Sudden = t.hours == runawayHours
 	}
 }
 
@@ -76,8 +80,10 @@ func (g gauge) trend(reported *api.Shortage) trend {
 			return t
 		}
 	}
-	if t := g.within(horizon, g.steadyGrowth(weekly), g.room(), hoursPerWeek); t.exists() {
-		return t
+	if perDay := g.steadyGrowth(weekly); g.isStillGrowing(perDay) {
+		if t := g.within(horizon, perDay, g.room(), hoursPerWeek); t.exists() {
+			return t
+		}
 	}
 	return g.continuedTrend(reported)
 }
@@ -123,24 +129,38 @@ func (sc scale) growth(s series, now, room float64) (perDay float64) {
 	usual := rises.median()
 	low := rises.quantile(1.0 / 6)
 	latest := rises.between(sixth, 1).median()
-	rise := min(usual, 2*low, 2*latest)
-	if math.IsNaN(rise) || rise <= 0 || sc.levelsOff(rises, room) {
+	isSteady := usual > 0 && low >= usual/2 && latest >= usual/2
+	if !isSteady || sc.levelsOff(rises, room) {
 		return 0
 	}
-	return rise * float64(span.Day) / float64(time.Duration(sc.lag)*sc.step)
+	return usual * float64(span.Day) / float64(time.Duration(sc.lag)*sc.step)
 }
 
-// levelsOff reports whether growth slows down so fast that it will end before the room does, as that of a cache.
+// levelsOff reports whether growth slows down so fast that it may end before the room does, as that of a cache. It
+// compares the latest sixth of the rises with each earlier one.
 func (sc scale) levelsOff(rises series, room float64) bool {
-	half := sc.span / 2
-	earlier := rises[:half].median()
-	later := rises[half:].median()
-	if later >= earlier {
-		return false
+	sixth := sc.span / 6
+	latest := rises.between(sixth, 1).median()
+	for age := sixth; age < sc.span; age += sixth {
+		earlier := rises.between(age+sixth, age+1).median()
+		if !(latest < earlier) { // it may be NaN
+			continue
+		}
+		// If each rise is the same fraction of the one before, all that follow add up to a geometric series. Soon after
+		// growth has begun, that sum comes out too high, so it has to exceed the room by far.
+		fraction := math.Pow(latest/earlier, float64(sc.lag)/float64(age))
+		if latest*fraction/(1-fraction) < 2*room {
+			return true
+		}
 	}
-	// If each rise is the same fraction of the one before, all that follow add up to a geometric series.
-	fraction := math.Pow(later/earlier, float64(sc.lag)/float64(half))
-	return later*fraction/(1-fraction) < room
+	return false
+}
+
+// isStillGrowing reports whether the last three days had at least half of some growth. A comparison with the week
+// before doesn't notice for days that it has stopped.
+func (g gauge) isStillGrowing(perDay float64) bool {
+	const days = 3 // they include a working day
+	return g.hourly.rises(days*hoursPerDay, hoursPerDay).median() >= days*perDay/2
 }
 
 // repeatsLastWeek reports whether the use was as high a week ago. It has then come down since, as with logs that are
@@ -165,8 +185,7 @@ func (g gauge) runawayTrend() trend {
 		return trend{}
 	}
 	room := g.total - g.used
-	const hours = 2
-	return g.within(runawayHorizon, runaway.growth(g.recent, g.used, room), room, hours)
+	return g.within(runawayHorizon, runaway.growth(g.recent, g.used, room), room, runawayHours)
 }
 
 // continuedTrend returns the growth during the last three days of a resource whose end has been forecast. So the
@@ -175,12 +194,11 @@ func (g gauge) continuedTrend(reported *api.Shortage) trend {
 	if reported.GetEndsAt() == nil {
 		return trend{}
 	}
-	wasRunaway := reported.EndsAt.AsTime().Sub(reported.MeasuredAt.AsTime()) <= runawayHorizon
-	if wasRunaway {
+	if reported.Sudden {
 		return trend{} // what has stopped within hours says nothing about the next days
 	}
-	if g.used < g.hourly.between(hoursPerDay+6, 6).lowest() {
-		return trend{}
+	if g.used+g.total*leastDailyGrowth < g.hourly.between(hoursPerDay+6, 6).lowest() {
+		return trend{} // it has fallen by more than noise
 	}
 	for days := 3; days > 0; days-- { // the history may be shorter, or have a gap
 		hours := days * hoursPerDay

@@ -160,7 +160,7 @@ func (v *topView) draw(screen tcell.Screen) {
 		isHeader := strings.Contains(line, "CPU %")
 		screen.PutStrStyled(0, y, term.Line(line), tcell.StyleDefault.Bold(isHeader))
 	}
-	status := fmt.Sprintf("by %s (c m r n)   / filter   arrows scroll   q quit", v.order)
+	status := fmt.Sprintf("by %s (c m r d n)   / filter   arrows scroll   q quit", v.order)
 	switch {
 	case v.typing:
 		status = "filter: " + string(v.filter) + "_"

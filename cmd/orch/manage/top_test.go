@@ -23,6 +23,7 @@ func sample(at float64) *api.GetUsageResponse {
 		Tasks: []*api.TaskUsage{{
 			TaskId: "shop/web.1#1", CpuSeconds: at / 2, Memory: 64 << 20, Processes: 3, DiskWritten: uint64(5000 * at),
 			Network: &api.NetworkUsage{Received: uint64(2048 * at), Sent: uint64(3e6 * at)},
+			Space:   &api.TaskSpace{Log: 20 << 20, Volumes: 2 << 30},
 		}},
 		Services: []*api.ServiceTraffic{{
 			Service: "shop/web", Version: "a", Requests: requests, Failures: requests / 10, Latency: latency,
@@ -36,8 +37,8 @@ n1    50.0   2     3.0G  38     1.0G  1       1
 SERVICE   CPU %  MEM  REQUESTS/S  ERRORS %  P99
 shop/web  50.0   64M  100         10.0      2.7ms
 
-TASK          NODE  CPU %  MEM  RECV/S  SENT/S  READ/S  WRITE/S  PROCESSES
-shop/web.1#1  n1    50.0   64M  2.0K    2.9M    0B      4.9K     3
+TASK          NODE  CPU %  MEM  RECV/S  SENT/S  READ/S  WRITE/S  PROCESSES  LAYER  LOG  VOLUMES
+shop/web.1#1  n1    50.0   64M  2.0K    2.9M    0B      4.9K     3          -      20M  2.0G
 `
 
 func TestTop(t *testing.T) {
@@ -76,6 +77,11 @@ func TestTopFits(t *testing.T) {
 	sortLoad(l, "memory")
 	if l.Tasks[0].Memory != 49 || l.Services[1].Service != "shop/s1" {
 		t.Errorf("sorted by memory: %v, %v", l.Tasks[0], l.Services[1])
+	}
+	l.Tasks[30].Layer, l.Tasks[40].Log = new(uint64(1)), new(uint64(2))
+	sortLoad(l, "disk")
+	if l.Tasks[0].Log == nil || l.Tasks[1].Layer == nil {
+		t.Errorf("sorted by disk: %v, %v", l.Tasks[0], l.Tasks[1])
 	}
 	sortLoad(l, "name")
 	if l.Tasks[2].Task != "shop/web.2#1" {

@@ -114,7 +114,7 @@ func (ev *Evidence) forecastText(s *api.Shortage) string {
 		when = "in about " + span.Coarse(left)
 	}
 	rate := amountText(s, s.GrowthPerDay) + " a day"
-	if s.GrowthPerDay > s.Total { // it can't go on for a day
+	if s.Sudden {
 		rate = amountText(s, s.GrowthPerDay/24) + " an hour"
 	}
 	return when + " if its use keeps growing by " + rate
@@ -122,14 +122,18 @@ func (ev *Evidence) forecastText(s *api.Shortage) string {
 
 // useText returns a text such as "82% of 160 GiB is in use".
 func useText(s *api.Shortage) string {
-	return fmt.Sprintf("%d%% of %s is in use", min(100, s.Used*100/max(s.Total, 1)), amountText(s, s.Total))
+	percent := min(100, s.Used*100/max(s.Total, 1))
+	if s.Resource == api.ResourceInodes {
+		return fmt.Sprintf("%d%% of its %s are in use", percent, amountText(s, s.Total))
+	}
+	return fmt.Sprintf("%d%% of %s is in use", percent, amountText(s, s.Total))
 }
 
 // amountText returns an amount of a shortage's resource.
 func amountText(s *api.Shortage, amount uint64) string {
 	switch s.Resource {
 	case api.ResourceInodes:
-		return fmt.Sprintf("%d files", amount)
+		return fmt.Sprintf("%d inodes", amount)
 	case api.ResourceCPU:
 		return fmt.Sprintf("%.1f CPUs", float64(amount)/1000)
 	case api.ResourceDisk, api.ResourceMemory:
