@@ -29,7 +29,8 @@ func (a *Agent) record(ctx context.Context, r *recording, u *api.NodeUsage) {
 	sample := history.Sample{
 		Time: now, Seconds: change.Seconds, CPUs: change.CPUs, CPUsTotal: u.Cpus,
 		Memory: u.MemoryUsed, MemoryTotal: u.MemoryTotal, MemoryPressure: a.usage.MemoryPressure(),
-		Tasks: taskSamples(u, change, started), Traffic: a.trafficSamples(change), TrafficSeconds: change.TrafficSeconds,
+		Tasks:   taskSamples(u, change, started),
+		Traffic: a.trafficSamples(change), TrafficSeconds: change.TrafficSeconds,
 	}
 	for _, d := range disks {
 		point := a.diskPoint(d)

@@ -1,7 +1,7 @@
 // Package forecast finds the resources that a node lacks, or will lack within a week, from its history. It is pure.
 //
-// A forecast that is often wrong gets ignored, so each rule here first excludes a healthy shape of load. DESIGN.md lists
-// them, and TestShapes plays 30 days of each.
+// A forecast that is often wrong gets ignored, so each rule here first excludes a healthy shape of load. DESIGN.md
+// lists them, and the tests play 30 days of each.
 package forecast
 
 import (
@@ -79,10 +79,10 @@ func (ev *Evidence) startOfHour(step int) time.Time {
 // Each report is an entry in the engines' log, so figures that have hardly changed are kept.
 func IsOutdated(reported, found []*api.Shortage) bool {
 	return !slices.EqualFunc(reported, found, func(old, s *api.Shortage) bool {
-		isSameNews := isSameResource(old, s) && old.NearlyFull == s.NearlyFull && (old.EndsAt == nil) == (s.EndsAt == nil)
+		isSameNews := old.NearlyFull == s.NearlyFull && (old.EndsAt == nil) == (s.EndsAt == nil)
 		hasSameUse := old.Total == s.Total && max(old.Used, s.Used)-min(old.Used, s.Used) < s.Total/100
 		isRecent := s.MeasuredAt.AsTime().Sub(old.MeasuredAt.AsTime()).Abs() < time.Hour
-		return isSameNews && hasSameUse && isRecent && hasSameCulprit(old, s)
+		return isSameResource(old, s) && isSameNews && hasSameUse && isRecent && hasSameCulprit(old, s)
 	})
 }
 

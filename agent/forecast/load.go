@@ -36,8 +36,8 @@ func (ev *Evidence) lackOfCPUs() *api.Shortage {
 	return s
 }
 
-// addShortTime sets s.ShortFor if the resource was short in enough intervals of the last day: `begin` of them, or `stay`
-// if that has been reported.
+// addShortTime sets s.ShortFor if the resource was short in enough intervals of the last day: `begin` of them, or
+// `stay` if that has been reported.
 func (ev *Evidence) addShortTime(s *api.Shortage, begin, stay int, isShort func(*api.HostPoint) bool) {
 	count := 0
 	for _, p := range ev.Recent {

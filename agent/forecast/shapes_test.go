@@ -39,6 +39,11 @@ func eachDay(share, from, until float64) curve {
 	}
 }
 
+// eachNight adds a share at each midnight.
+func eachNight(share float64) curve {
+	return func(day float64) float64 { return share * math.Floor(day) }
+}
+
 // nightlyDump is written during 90 minutes and deleted an hour later. It begins up to two hours late.
 func nightlyDump(share float64) curve {
 	return func(day float64) float64 {
@@ -92,8 +97,10 @@ var healthyShapes = map[string]load{
 	"a disk that stays at 88%":         {disk: flat(0.88), noise: 0.01},
 	"a nightly dump":                   {disk: sum(flat(0.5), nightlyDump(0.4)), noise: 0.002},
 	"a nightly dump on a growing disk": {disk: sum(growing(0.3, 0, 0.005), nightlyDump(0.4))},
-	"logs that are rotated daily":      {disk: sum(flat(0.5), sawtooth(0.4, 1)), inodes: sum(flat(0.5), sawtooth(0.4, 1))},
-	"a week of kept dumps":             {disk: sum(flat(0.2), func(d float64) float64 { return 0.05 * min(math.Floor(d), 7) })},
+	"logs that are rotated daily": {
+		disk: sum(flat(0.5), sawtooth(0.4, 1)), inodes: sum(flat(0.5), sawtooth(0.4, 1)),
+	},
+	"a week of kept dumps": {disk: sum(flat(0.2), atMost(0.35, eachNight(0.05)))},
 	"a new node": {
 		disk:   sum(flat(0.05), ramp(0.2, 0, 0.02), ramp(0.5, 0.1, 0.3)),
 		memory: sum(flat(0.1), warming(0.7, 0, 0.2)), cpu: atMost(1, sum(flat(1), ramp(-0.9, 0.1, 0.12))),
@@ -154,9 +161,9 @@ var failingShapes = map[string]struct {
 	"a new node's disk":          {load{disk: growing(0.1, 0, 0.16)}, api.ResourceDisk},
 	"growth on working days":     {load{disk: sum(flat(0.4), onWorkingDays(0.035)), noise: 0.002}, api.ResourceDisk},
 	"growth under nightly dumps": {load{disk: sum(growing(0.2, 0, 0.02), nightlyDump(0.35))}, api.ResourceDisk},
-	"dumps that nobody deletes":  {load{disk: func(day float64) float64 { return 0.2 + 0.04*math.Floor(day) }}, api.ResourceDisk},
+	"dumps that nobody deletes":  {load{disk: sum(flat(0.2), eachNight(0.04))}, api.ResourceDisk},
 	"a weekly rotation that stops": {
-		load{disk: func(day float64) float64 { return 0.1 + 0.035*(day-7*min(1, math.Floor(day/7)))*1.4 }}, api.ResourceDisk,
+		load{disk: sum(growing(0.1, 0, 0.05), ramp(-0.35, 6.999, 7))}, api.ResourceDisk,
 	},
 	"growth beside images": {
 		load{

@@ -137,8 +137,10 @@ func (s *simulation) evidenceAt(hour int) *Evidence {
 	disk.Consumers = []*api.Consumer{volumeOf(disk)}
 	version := &api.VersionHistory{Service: service}
 	ev := &Evidence{
-		Now:    monday.Add(time.Duration(hour) * time.Hour),
-		Hourly: &api.NodeHistory{Host: lastSteps(s.hours[:hour], HourlySteps), Versions: []*api.VersionHistory{version}},
+		Now: monday.Add(time.Duration(hour) * time.Hour),
+		Hourly: &api.NodeHistory{
+			Host: lastSteps(s.hours[:hour], HourlySteps), Versions: []*api.VersionHistory{version},
+		},
 		Recent: lastSteps(s.intervals[:hour*intervalsInHour], RecentSteps),
 		Disks:  []Disk{{DiskPoint: disk}},
 		Limits: map[string]uint64{service: capacity},

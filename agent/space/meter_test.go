@@ -138,8 +138,8 @@ func TestDisksOfPaths(t *testing.T) {
 	}
 	table := mountTable{
 		mount("8:1", "/", "ext4"), mount("8:17", "/absent/a", "xfs"), mount("8:17", "/absent/bound", "xfs"),
-		mount("0:50", "/absent/a/share", "nfs4"), mount("8:33", "/absent/x", "ext4"), mount("8:49", "/absent/x", "ext4"),
-		mount("8:33", "/absent/visible", "ext4"),
+		mount("0:50", "/absent/a/share", "nfs4"), mount("8:33", "/absent/x", "ext4"),
+		mount("8:49", "/absent/x", "ext4"), mount("8:33", "/absent/visible", "ext4"),
 	}
 	for path, want := range map[string]string{
 		"/absent/ab":           "/ true",

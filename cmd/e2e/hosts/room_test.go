@@ -25,10 +25,10 @@ func TestRoomOnAHost(t *testing.T) {
 	w := newDockerHosts(t, 1)
 	h := w.Hosts[0]
 	e2e.Must(t, h.StopDocker(t.Context()))
-	w.shellOn(h, `small() { truncate -s $2 /tmp/$3; mkfs.ext4 -q -m 0 -N $4 /tmp/$3; mkdir -p $1; mount -o loop /tmp/$3 $1; }
+	w.shellOn(h, `small() { mkfs.ext4 -q -m 0 -N $4 /tmp/$3 $2; mkdir -p $1; mount -o loop /tmp/$3 $1; }
 		small /var/lib/docker 300M docker.img 20000; small /var/srv/data 100M data.img 1000`)
 	e2e.Must(t, h.StartDocker(t.Context()))
-	w.Form()
+	w.Orch(h, "cluster", "init", "--advertise", h.Addr)
 	image := filepath.Join(w.Dir, "busybox.tar")
 	const pack = `b=$(command -v busybox); tar -chf "$0" $b $(ldd $b | grep -o '/[^ ]*')`
 	e2e.Must(t, e2e.Command(t, "sh", "-c", pack, image).Run())
@@ -54,10 +54,10 @@ stack("shop", services = [service("web", image = "busybox:1", command = ["busybo
 		})
 	}
 
-	inTask("busybox dd if=/dev/zero of=/filler bs=1M count=245")
-	doctorSays("the layer of task shop/web.1#1 takes 245 MiB")
+	inTask("busybox dd if=/dev/zero of=/filler bs=1M count=262")
+	doctorSays("the layer of task shop/web.1#1 takes 262 MiB")
 	e2e.Says(t, said, "the disk of /var/lib/docker is nearly full")
-	require.Regexp(t, `shop/web.1#1 .* 245M `, w.Orch(h, "top", "--sort", "disk"))
+	require.Regexp(t, `shop/web.1#1 .* 262M `, w.Orch(h, "top", "--sort", "disk"))
 	w.Orch(h, "service", "restart", "shop/web")
 	doctorSays("the layer of the ended task shop/web.1#1")
 	advised := regexp.MustCompile("docker container prune [^`]*").FindString(said)

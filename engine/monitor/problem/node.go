@@ -122,9 +122,9 @@ func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 	}
 }
 
-// examineDisks adds the disks that a node's runtimes call nearly full. Older agents report no others, and no task may be
-// using Docker's yet. The runtime process keeps its files in orch's data folder, which is usually on the same disk as
-// Docker's. So that disk is only reported if Docker's isn't.
+// examineDisks adds the disks that a node's runtimes call nearly full. Older agents report no others, and no task may
+// be using Docker's yet. The runtime process keeps its files in orch's data folder, which is usually on the same disk
+// as Docker's. So that disk is only reported if Docker's isn't.
 func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	full := map[string][]string{} // folders, by runtime

@@ -37,7 +37,7 @@ func (ev *Evidence) examineShortages(n *api.Node, add func(Finding)) {
 func (ev *Evidence) memoryShortage(n *api.Node, s *api.Shortage) Finding {
 	problem := "its memory will run out " + ev.forecastText(s)
 	if s.ShortFor != nil {
-		problem = "processes have had to wait for memory during " + span.Format(s.ShortFor.AsDuration()) + " of the last day"
+		problem = "processes have had to wait for memory " + shortTimeText(s)
 	}
 	problem += "; " + useText(s) + ev.consumersText(s)
 	advice := "`orch top --sort memory` shows what tasks use, and `ps aux --sort=-rss` on its host shows other programs"
@@ -57,8 +57,7 @@ func leakAdvice(service string) string {
 }
 
 func (ev *Evidence) cpuShortage(n *api.Node, s *api.Shortage) Finding {
-	problem := "its CPUs were at least 90% busy during " + span.Format(s.ShortFor.AsDuration()) + " of the last day" +
-		ev.consumersText(s)
+	problem := "its CPUs were at least 90% busy " + shortTimeText(s) + ev.consumersText(s)
 	advice := "`orch top` shows what tasks use, and `top` on its host shows other programs"
 	if culprit := culpritOf(s); culprit != nil {
 		advice = "`orch stats " + culprit.Service + " --since 7d` shows when that began; if the load is real, " +
@@ -118,6 +117,10 @@ func (ev *Evidence) forecastText(s *api.Shortage) string {
 		rate = amountText(s, s.GrowthPerDay/24) + " an hour"
 	}
 	return when + " if its use keeps growing by " + rate
+}
+
+func shortTimeText(s *api.Shortage) string {
+	return "during " + span.Format(s.ShortFor.AsDuration()) + " of the last day"
 }
 
 // useText returns a text such as "82% of 160 GiB is in use".

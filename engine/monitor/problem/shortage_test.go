@@ -35,8 +35,8 @@ func TestShortages(t *testing.T) {
 	}{
 		{
 			filling(grown(api.ConsumerVolume, "shop/data", 3*gib)), CodeDiskFilling,
-			"the root disk will be full in about 5d if its use keeps growing by 4 GiB a day; 80% of 100 GiB is in use; " +
-				"in the last 24h, volume shop/data has grown by 3 GiB",
+			"the root disk will be full in about 5d if its use keeps growing by 4 GiB a day; " +
+				"80% of 100 GiB is in use; in the last 24h, volume shop/data has grown by 3 GiB",
 			"`orch volume move shop/data NODE`",
 		},
 		{
@@ -71,7 +71,8 @@ func TestShortages(t *testing.T) {
 				Resource: api.ResourceMemory, Service: "shop/web", Used: gib, Total: 2 * gib, EndsAt: in(4 * span.Day),
 				GrowthPerDay: gib / 4,
 			},
-			CodeMemoryShort, "a task on node a will reach its memory limit in about 4d", "`orch service restart shop/web`",
+			CodeMemoryShort, "a task on node a will reach its memory limit in about 4d",
+			"`orch service restart shop/web`",
 		},
 		{
 			&api.Shortage{
