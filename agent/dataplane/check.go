@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,7 +50,11 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.networksErr), "")
 	} else {
 		work.Go(func() { p.checkTasks(ctx, found) })
-		work.Go(func() { p.checkDockerNAT(ctx, found) })
+		work.Go(func() {
+			if !p.checkDockerNAT(ctx, found) { // otherwise it is known why tasks reach nothing outside
+				p.checkOutside(ctx, found)
+			}
+		})
 		for what, text := range p.networks.errors() {
 			found("", "networks", fmt.Errorf("%s: %s", what, text), "")
 		}
@@ -121,14 +126,16 @@ func (p *Plane) explainFailures(
 
 // checkDockerNAT reports if Docker's NAT rules are gone. The rule for its default bridge stands for all, because only
 // the daemon's settings say whether there must be any.
-func (p *Plane) checkDockerNAT(ctx context.Context, found report) {
+func (p *Plane) checkDockerNAT(ctx context.Context, found report) (areGone bool) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if bridge := p.NATBridge(); bridge != "" && p.networks.admission.LacksDockerNAT(ctx, bridge) {
 		//lint:ignore ST1005 Docker is a name
 		found("", api.CheckFirewall, errors.New("Docker's NAT rule is missing on this node, so tasks can't reach "+
 			"the internet: "+task.RestoreDockerRules), "")
+		return true
 	}
+	return false
 }
 
 // checkProxy asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns
@@ -154,6 +161,11 @@ func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string)
 			err = silence{seen.NamesError, "another program may use the port, or a firewall may block it"}
 		}
 		found("", "names", err, fmt.Sprintf("answering on %d networks", seen.Networks))
+	}
+	if len(seen.SilentResolvers) > 0 {
+		found("", api.CheckResolvers, fmt.Errorf("tasks can't resolve names outside the cluster, because the host's "+
+			"DNS servers (%s) have stopped answering: check them, the path to them, and /etc/resolv.conf on this node",
+			strings.Join(seen.SilentResolvers, ", ")), "")
 	}
 	if seen.ForwardError != "" {
 		found("", "nat", errors.New(seen.ForwardError), "")

@@ -932,14 +932,15 @@ func (x *InspectRequest) GetNodes() []string {
 }
 
 type Inspection struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Networks      uint32                 `protobuf:"varint,2,opt,name=networks,proto3" json:"networks,omitempty"` // number of networks with a DNS listener
-	NamesError    string                 `protobuf:"bytes,3,opt,name=names_error,json=namesError,proto3" json:"names_error,omitempty"`
-	Unreached     map[string]string      `protobuf:"bytes,4,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // reasons by id of a node whose relay is unreachable
-	ForwardError  string                 `protobuf:"bytes,5,opt,name=forward_error,json=forwardError,proto3" json:"forward_error,omitempty"`                                                 // why it doesn't forward mesh datagrams
-	Refused       []string               `protobuf:"bytes,6,rep,name=refused,proto3" json:"refused,omitempty"`                                                                               // ids of the unreached nodes whose relay answers, but not as a peer of this node
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Networks        uint32                 `protobuf:"varint,2,opt,name=networks,proto3" json:"networks,omitempty"` // number of networks with a DNS listener
+	NamesError      string                 `protobuf:"bytes,3,opt,name=names_error,json=namesError,proto3" json:"names_error,omitempty"`
+	Unreached       map[string]string      `protobuf:"bytes,4,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // reasons by id of a node whose relay is unreachable
+	ForwardError    string                 `protobuf:"bytes,5,opt,name=forward_error,json=forwardError,proto3" json:"forward_error,omitempty"`                                                 // why it doesn't forward mesh datagrams
+	Refused         []string               `protobuf:"bytes,6,rep,name=refused,proto3" json:"refused,omitempty"`                                                                               // ids of the unreached nodes whose relay answers, but not as a peer of this node
+	SilentResolvers []string               `protobuf:"bytes,7,rep,name=silent_resolvers,json=silentResolvers,proto3" json:"silent_resolvers,omitempty"`                                        // the host's resolvers, if all have stopped answering the queries of tasks
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Inspection) Reset() {
@@ -1003,6 +1004,13 @@ func (x *Inspection) GetForwardError() string {
 func (x *Inspection) GetRefused() []string {
 	if x != nil {
 		return x.Refused
+	}
+	return nil
+}
+
+func (x *Inspection) GetSilentResolvers() []string {
+	if x != nil {
+		return x.SilentResolvers
 	}
 	return nil
 }
@@ -1440,7 +1448,7 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x01(\rR\binFlight\x120\n" +
 	"\btroubled\x18\x03 \x03(\v2\x14.orch.v1.TaskTrafficR\btroubled\"&\n" +
 	"\x0eInspectRequest\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\x88\x02\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\xb3\x02\n" +
 	"\n" +
 	"Inspection\x12\x1a\n" +
 	"\bnetworks\x18\x02 \x01(\rR\bnetworks\x12\x1f\n" +
@@ -1448,7 +1456,8 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"namesError\x12@\n" +
 	"\tunreached\x18\x04 \x03(\v2\".orch.v1.Inspection.UnreachedEntryR\tunreached\x12#\n" +
 	"\rforward_error\x18\x05 \x01(\tR\fforwardError\x12\x18\n" +
-	"\arefused\x18\x06 \x03(\tR\arefused\x1a<\n" +
+	"\arefused\x18\x06 \x03(\tR\arefused\x12)\n" +
+	"\x10silent_resolvers\x18\a \x03(\tR\x0fsilentResolvers\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x0e\n" +

@@ -28,7 +28,8 @@ const (
 // Symptom is something that a node has seen go wrong with a service, although no task has ended.
 type Symptom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// not_listening | requests_failing | out_of_memory | out_of_pids | task_paused | task_warning
+	// not_listening | requests_failing | out_of_memory | out_of_pids | task_paused | task_warning | limit_near |
+	// limit_reached
 	Kind    string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // id
 	Task    string `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`       // id; empty if a whole version fails
@@ -47,6 +48,7 @@ type Symptom struct {
 	Advice string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
 	// When the node's agent first reported it; unset: the agent is older.
 	Since         *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=since,proto3" json:"since,omitempty"`
+	Limit         *Limit                 `protobuf:"bytes,14,opt,name=limit,proto3" json:"limit,omitempty"` // of limit_near and limit_reached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -172,6 +174,86 @@ func (x *Symptom) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Symptom) GetLimit() *Limit {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+// Limit is a limit of the kernel that a task or a host is close to. It doesn't say how much is in use, as each change
+// is an entry in the engines' log.
+type Limit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// open_files | user_processes | local_ports | tmpfs_bytes | tmpfs_inodes | process_ids | threads |
+	// tracked_connections | inotify_instances | inotify_watches
+	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
+	Max      uint64 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
+	// What it applies to: the path of a tmpfs, the id of a user, or the destination for which local ports are used.
+	Of            string `protobuf:"bytes,3,opt,name=of,proto3" json:"of,omitempty"`
+	Reached       bool   `protobuf:"varint,4,opt,name=reached,proto3" json:"reached,omitempty"` // next to nothing is left
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Limit) Reset() {
+	*x = Limit{}
+	mi := &file_engine_api_problem_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limit) ProtoMessage() {}
+
+func (x *Limit) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limit.ProtoReflect.Descriptor instead.
+func (*Limit) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Limit) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *Limit) GetMax() uint64 {
+	if x != nil {
+		return x.Max
+	}
+	return 0
+}
+
+func (x *Limit) GetOf() string {
+	if x != nil {
+		return x.Of
+	}
+	return ""
+}
+
+func (x *Limit) GetReached() bool {
+	if x != nil {
+		return x.Reached
+	}
+	return false
+}
+
 // ServiceProblem is what the symptoms of one kind mean for a service.
 type ServiceProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -189,7 +271,7 @@ type ServiceProblem struct {
 
 func (x *ServiceProblem) Reset() {
 	*x = ServiceProblem{}
-	mi := &file_engine_api_problem_proto_msgTypes[1]
+	mi := &file_engine_api_problem_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -201,7 +283,7 @@ func (x *ServiceProblem) String() string {
 func (*ServiceProblem) ProtoMessage() {}
 
 func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[1]
+	mi := &file_engine_api_problem_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -214,7 +296,7 @@ func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceProblem.ProtoReflect.Descriptor instead.
 func (*ServiceProblem) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ServiceProblem) GetService() string {
@@ -298,7 +380,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_engine_api_problem_proto_msgTypes[2]
+	mi := &file_engine_api_problem_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +392,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[2]
+	mi := &file_engine_api_problem_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +405,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Problem) GetId() string {
@@ -441,7 +523,7 @@ type ChangeProblems struct {
 
 func (x *ChangeProblems) Reset() {
 	*x = ChangeProblems{}
-	mi := &file_engine_api_problem_proto_msgTypes[3]
+	mi := &file_engine_api_problem_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +535,7 @@ func (x *ChangeProblems) String() string {
 func (*ChangeProblems) ProtoMessage() {}
 
 func (x *ChangeProblems) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[3]
+	mi := &file_engine_api_problem_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +548,7 @@ func (x *ChangeProblems) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeProblems.ProtoReflect.Descriptor instead.
 func (*ChangeProblems) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ChangeProblems) GetProblems() []*Problem {
@@ -500,7 +582,7 @@ type Acknowledgement struct {
 
 func (x *Acknowledgement) Reset() {
 	*x = Acknowledgement{}
-	mi := &file_engine_api_problem_proto_msgTypes[4]
+	mi := &file_engine_api_problem_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +594,7 @@ func (x *Acknowledgement) String() string {
 func (*Acknowledgement) ProtoMessage() {}
 
 func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[4]
+	mi := &file_engine_api_problem_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +607,7 @@ func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledgement.ProtoReflect.Descriptor instead.
 func (*Acknowledgement) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Acknowledgement) GetId() string {
@@ -630,7 +712,7 @@ type ChangeAcknowledgements struct {
 
 func (x *ChangeAcknowledgements) Reset() {
 	*x = ChangeAcknowledgements{}
-	mi := &file_engine_api_problem_proto_msgTypes[5]
+	mi := &file_engine_api_problem_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +724,7 @@ func (x *ChangeAcknowledgements) String() string {
 func (*ChangeAcknowledgements) ProtoMessage() {}
 
 func (x *ChangeAcknowledgements) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[5]
+	mi := &file_engine_api_problem_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +737,7 @@ func (x *ChangeAcknowledgements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAcknowledgements.ProtoReflect.Descriptor instead.
 func (*ChangeAcknowledgements) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChangeAcknowledgements) GetPut() []*Acknowledgement {
@@ -684,7 +766,7 @@ type AcknowledgeProblemRequest struct {
 
 func (x *AcknowledgeProblemRequest) Reset() {
 	*x = AcknowledgeProblemRequest{}
-	mi := &file_engine_api_problem_proto_msgTypes[6]
+	mi := &file_engine_api_problem_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +778,7 @@ func (x *AcknowledgeProblemRequest) String() string {
 func (*AcknowledgeProblemRequest) ProtoMessage() {}
 
 func (x *AcknowledgeProblemRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[6]
+	mi := &file_engine_api_problem_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +791,7 @@ func (x *AcknowledgeProblemRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeProblemRequest.ProtoReflect.Descriptor instead.
 func (*AcknowledgeProblemRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AcknowledgeProblemRequest) GetCode() string {
@@ -750,7 +832,7 @@ type AcknowledgeProblemResponse struct {
 
 func (x *AcknowledgeProblemResponse) Reset() {
 	*x = AcknowledgeProblemResponse{}
-	mi := &file_engine_api_problem_proto_msgTypes[7]
+	mi := &file_engine_api_problem_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +844,7 @@ func (x *AcknowledgeProblemResponse) String() string {
 func (*AcknowledgeProblemResponse) ProtoMessage() {}
 
 func (x *AcknowledgeProblemResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[7]
+	mi := &file_engine_api_problem_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +857,7 @@ func (x *AcknowledgeProblemResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeProblemResponse.ProtoReflect.Descriptor instead.
 func (*AcknowledgeProblemResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AcknowledgeProblemResponse) GetAcknowledgements() []*Acknowledgement {
@@ -802,7 +884,7 @@ type WithdrawAcknowledgementRequest struct {
 
 func (x *WithdrawAcknowledgementRequest) Reset() {
 	*x = WithdrawAcknowledgementRequest{}
-	mi := &file_engine_api_problem_proto_msgTypes[8]
+	mi := &file_engine_api_problem_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -814,7 +896,7 @@ func (x *WithdrawAcknowledgementRequest) String() string {
 func (*WithdrawAcknowledgementRequest) ProtoMessage() {}
 
 func (x *WithdrawAcknowledgementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[8]
+	mi := &file_engine_api_problem_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -827,7 +909,7 @@ func (x *WithdrawAcknowledgementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawAcknowledgementRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawAcknowledgementRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WithdrawAcknowledgementRequest) GetCode() string {
@@ -853,7 +935,7 @@ type WithdrawAcknowledgementResponse struct {
 
 func (x *WithdrawAcknowledgementResponse) Reset() {
 	*x = WithdrawAcknowledgementResponse{}
-	mi := &file_engine_api_problem_proto_msgTypes[9]
+	mi := &file_engine_api_problem_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +947,7 @@ func (x *WithdrawAcknowledgementResponse) String() string {
 func (*WithdrawAcknowledgementResponse) ProtoMessage() {}
 
 func (x *WithdrawAcknowledgementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[9]
+	mi := &file_engine_api_problem_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +960,7 @@ func (x *WithdrawAcknowledgementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawAcknowledgementResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawAcknowledgementResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WithdrawAcknowledgementResponse) GetAcknowledgements() []*Acknowledgement {
@@ -896,7 +978,7 @@ type ListAcknowledgementsRequest struct {
 
 func (x *ListAcknowledgementsRequest) Reset() {
 	*x = ListAcknowledgementsRequest{}
-	mi := &file_engine_api_problem_proto_msgTypes[10]
+	mi := &file_engine_api_problem_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +990,7 @@ func (x *ListAcknowledgementsRequest) String() string {
 func (*ListAcknowledgementsRequest) ProtoMessage() {}
 
 func (x *ListAcknowledgementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[10]
+	mi := &file_engine_api_problem_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1003,7 @@ func (x *ListAcknowledgementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAcknowledgementsRequest.ProtoReflect.Descriptor instead.
 func (*ListAcknowledgementsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{11}
 }
 
 type ListAcknowledgementsResponse struct {
@@ -933,7 +1015,7 @@ type ListAcknowledgementsResponse struct {
 
 func (x *ListAcknowledgementsResponse) Reset() {
 	*x = ListAcknowledgementsResponse{}
-	mi := &file_engine_api_problem_proto_msgTypes[11]
+	mi := &file_engine_api_problem_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1027,7 @@ func (x *ListAcknowledgementsResponse) String() string {
 func (*ListAcknowledgementsResponse) ProtoMessage() {}
 
 func (x *ListAcknowledgementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_problem_proto_msgTypes[11]
+	mi := &file_engine_api_problem_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1040,7 @@ func (x *ListAcknowledgementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAcknowledgementsResponse.ProtoReflect.Descriptor instead.
 func (*ListAcknowledgementsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_problem_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListAcknowledgementsResponse) GetAcknowledgements() []*Acknowledgement {
@@ -972,7 +1054,7 @@ var File_engine_api_problem_proto protoreflect.FileDescriptor
 
 const file_engine_api_problem_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/since.proto\"\x90\x04\n" +
+	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/since.proto\"\xc0\x04\n" +
 	"\aSymptom\x12\x1c\n" +
 	"\x04kind\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04kind\x12\"\n" +
 	"\aservice\x18\x02 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aservice\x12\x1c\n" +
@@ -987,7 +1069,13 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\rlastFailureAt\x12\x1c\n" +
 	"\x04text\x18\v \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04text\x12 \n" +
 	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\x12:\n" +
-	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05since\"\xef\x01\n" +
+	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05since\x12.\n" +
+	"\x05limit\x18\x0e \x01(\v2\x0e.orch.v1.LimitB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05limit\"\x87\x01\n" +
+	"\x05Limit\x12$\n" +
+	"\bresource\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bresource\x12\x1a\n" +
+	"\x03max\x18\x02 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x03max\x12\x18\n" +
+	"\x02of\x18\x03 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x02of\x12\"\n" +
+	"\areached\x18\x04 \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\areached\"\xef\x01\n" +
 	"\x0eServiceProblem\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +
@@ -1065,45 +1153,47 @@ func file_engine_api_problem_proto_rawDescGZIP() []byte {
 	return file_engine_api_problem_proto_rawDescData
 }
 
-var file_engine_api_problem_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_engine_api_problem_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_engine_api_problem_proto_goTypes = []any{
 	(*Symptom)(nil),                         // 0: orch.v1.Symptom
-	(*ServiceProblem)(nil),                  // 1: orch.v1.ServiceProblem
-	(*Problem)(nil),                         // 2: orch.v1.Problem
-	(*ChangeProblems)(nil),                  // 3: orch.v1.ChangeProblems
-	(*Acknowledgement)(nil),                 // 4: orch.v1.Acknowledgement
-	(*ChangeAcknowledgements)(nil),          // 5: orch.v1.ChangeAcknowledgements
-	(*AcknowledgeProblemRequest)(nil),       // 6: orch.v1.AcknowledgeProblemRequest
-	(*AcknowledgeProblemResponse)(nil),      // 7: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementRequest)(nil),  // 8: orch.v1.WithdrawAcknowledgementRequest
-	(*WithdrawAcknowledgementResponse)(nil), // 9: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsRequest)(nil),     // 10: orch.v1.ListAcknowledgementsRequest
-	(*ListAcknowledgementsResponse)(nil),    // 11: orch.v1.ListAcknowledgementsResponse
-	(*timestamppb.Timestamp)(nil),           // 12: google.protobuf.Timestamp
-	(*AdviceStep)(nil),                      // 13: orch.v1.AdviceStep
-	(*durationpb.Duration)(nil),             // 14: google.protobuf.Duration
+	(*Limit)(nil),                           // 1: orch.v1.Limit
+	(*ServiceProblem)(nil),                  // 2: orch.v1.ServiceProblem
+	(*Problem)(nil),                         // 3: orch.v1.Problem
+	(*ChangeProblems)(nil),                  // 4: orch.v1.ChangeProblems
+	(*Acknowledgement)(nil),                 // 5: orch.v1.Acknowledgement
+	(*ChangeAcknowledgements)(nil),          // 6: orch.v1.ChangeAcknowledgements
+	(*AcknowledgeProblemRequest)(nil),       // 7: orch.v1.AcknowledgeProblemRequest
+	(*AcknowledgeProblemResponse)(nil),      // 8: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementRequest)(nil),  // 9: orch.v1.WithdrawAcknowledgementRequest
+	(*WithdrawAcknowledgementResponse)(nil), // 10: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsRequest)(nil),     // 11: orch.v1.ListAcknowledgementsRequest
+	(*ListAcknowledgementsResponse)(nil),    // 12: orch.v1.ListAcknowledgementsResponse
+	(*timestamppb.Timestamp)(nil),           // 13: google.protobuf.Timestamp
+	(*AdviceStep)(nil),                      // 14: orch.v1.AdviceStep
+	(*durationpb.Duration)(nil),             // 15: google.protobuf.Duration
 }
 var file_engine_api_problem_proto_depIdxs = []int32{
-	12, // 0: orch.v1.Symptom.last_failure_at:type_name -> google.protobuf.Timestamp
-	12, // 1: orch.v1.Symptom.since:type_name -> google.protobuf.Timestamp
-	12, // 2: orch.v1.ServiceProblem.since:type_name -> google.protobuf.Timestamp
-	13, // 3: orch.v1.ServiceProblem.steps:type_name -> orch.v1.AdviceStep
-	12, // 4: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
-	2,  // 5: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
-	12, // 6: orch.v1.Acknowledgement.created_at:type_name -> google.protobuf.Timestamp
-	12, // 7: orch.v1.Acknowledgement.expires_at:type_name -> google.protobuf.Timestamp
-	4,  // 8: orch.v1.ChangeAcknowledgements.put:type_name -> orch.v1.Acknowledgement
-	4,  // 9: orch.v1.ChangeAcknowledgements.delete:type_name -> orch.v1.Acknowledgement
-	14, // 10: orch.v1.AcknowledgeProblemRequest.duration:type_name -> google.protobuf.Duration
-	4,  // 11: orch.v1.AcknowledgeProblemResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
-	2,  // 12: orch.v1.AcknowledgeProblemResponse.remaining:type_name -> orch.v1.Problem
-	4,  // 13: orch.v1.WithdrawAcknowledgementResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
-	4,  // 14: orch.v1.ListAcknowledgementsResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	13, // 0: orch.v1.Symptom.last_failure_at:type_name -> google.protobuf.Timestamp
+	13, // 1: orch.v1.Symptom.since:type_name -> google.protobuf.Timestamp
+	1,  // 2: orch.v1.Symptom.limit:type_name -> orch.v1.Limit
+	13, // 3: orch.v1.ServiceProblem.since:type_name -> google.protobuf.Timestamp
+	14, // 4: orch.v1.ServiceProblem.steps:type_name -> orch.v1.AdviceStep
+	13, // 5: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
+	3,  // 6: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
+	13, // 7: orch.v1.Acknowledgement.created_at:type_name -> google.protobuf.Timestamp
+	13, // 8: orch.v1.Acknowledgement.expires_at:type_name -> google.protobuf.Timestamp
+	5,  // 9: orch.v1.ChangeAcknowledgements.put:type_name -> orch.v1.Acknowledgement
+	5,  // 10: orch.v1.ChangeAcknowledgements.delete:type_name -> orch.v1.Acknowledgement
+	15, // 11: orch.v1.AcknowledgeProblemRequest.duration:type_name -> google.protobuf.Duration
+	5,  // 12: orch.v1.AcknowledgeProblemResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	3,  // 13: orch.v1.AcknowledgeProblemResponse.remaining:type_name -> orch.v1.Problem
+	5,  // 14: orch.v1.WithdrawAcknowledgementResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	5,  // 15: orch.v1.ListAcknowledgementsResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_problem_proto_init() }
@@ -1119,7 +1209,7 @@ func file_engine_api_problem_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_problem_proto_rawDesc), len(file_engine_api_problem_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1353,6 +1353,7 @@ type NodeFacts struct {
 	// The folders that tasks mount read-only and that have had files on this node, each as its FolderHash, sorted.
 	FilledFolders []uint64    `protobuf:"fixed64,20,rep,packed,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
 	Shortages     []*Shortage `protobuf:"bytes,21,rep,name=shortages,proto3" json:"shortages,omitempty"`
+	Limits        []*Limit    `protobuf:"bytes,22,rep,name=limits,proto3" json:"limits,omitempty"` // those of the whole host that it is close to
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1530,6 +1531,13 @@ func (x *NodeFacts) GetFilledFolders() []uint64 {
 func (x *NodeFacts) GetShortages() []*Shortage {
 	if x != nil {
 		return x.Shortages
+	}
+	return nil
+}
+
+func (x *NodeFacts) GetLimits() []*Limit {
+	if x != nil {
+		return x.Limits
 	}
 	return nil
 }
@@ -7240,7 +7248,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\brepeated\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\brepeated\"I\n" +
 	"\rPublicAddress\x12\x18\n" +
 	"\x04host\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04host\x12\x1e\n" +
-	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\x90\x06\n" +
+	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xc2\x06\n" +
 	"\tNodeFacts\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
 	"\x02os\x18\x02 \x01(\tR\x02os\x12\x12\n" +
@@ -7267,7 +7275,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06restic\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\x06restic\x126\n" +
 	"\bsymptoms\x18\x13 \x03(\v2\x10.orch.v1.SymptomB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\bsymptoms\x12/\n" +
 	"\x0efilled_folders\x18\x14 \x03(\x06B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\rfilledFolders\x129\n" +
-	"\tshortages\x18\x15 \x03(\v2\x11.orch.v1.ShortageB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\tshortagesB\a\n" +
+	"\tshortages\x18\x15 \x03(\v2\x11.orch.v1.ShortageB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\tshortages\x120\n" +
+	"\x06limits\x18\x16 \x03(\v2\x0e.orch.v1.LimitB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06limitsB\a\n" +
 	"\x05_gpus\"\x9d\x03\n" +
 	"\n" +
 	"PlaneFacts\x12\x14\n" +
@@ -8056,18 +8065,19 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*CiRun)(nil),                 // 78: orch.v1.CiRun
 	(*Symptom)(nil),               // 79: orch.v1.Symptom
 	(*Shortage)(nil),              // 80: orch.v1.Shortage
-	(*NetworkSpec)(nil),           // 81: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 82: orch.v1.StackSpec
-	(*Refresh)(nil),               // 83: orch.v1.Refresh
-	(*ServiceSpec)(nil),           // 84: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 85: orch.v1.Load
-	(*TaskSpec)(nil),              // 86: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 87: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 88: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 89: orch.v1.Probe
-	(*Change)(nil),                // 90: orch.v1.Change
-	(*Tracing)(nil),               // 91: orch.v1.Tracing
-	(*Maintenance)(nil),           // 92: orch.v1.Maintenance
+	(*Limit)(nil),                 // 81: orch.v1.Limit
+	(*NetworkSpec)(nil),           // 82: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 83: orch.v1.StackSpec
+	(*Refresh)(nil),               // 84: orch.v1.Refresh
+	(*ServiceSpec)(nil),           // 85: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 86: orch.v1.Load
+	(*TaskSpec)(nil),              // 87: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 88: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 89: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 90: orch.v1.Probe
+	(*Change)(nil),                // 91: orch.v1.Change
+	(*Tracing)(nil),               // 92: orch.v1.Tracing
+	(*Maintenance)(nil),           // 93: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
 	76,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
@@ -8107,153 +8117,154 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	16,  // 34: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
 	79,  // 35: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
 	80,  // 36: orch.v1.NodeFacts.shortages:type_name -> orch.v1.Shortage
-	17,  // 37: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	81,  // 38: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	76,  // 39: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	20,  // 40: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	76,  // 41: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 42: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	76,  // 43: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	82,  // 44: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	76,  // 45: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 46: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	26,  // 47: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	65,  // 48: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	38,  // 49: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	38,  // 50: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	25,  // 51: orch.v1.Release.source:type_name -> orch.v1.Source
-	24,  // 52: orch.v1.Release.regressions:type_name -> orch.v1.Regression
-	23,  // 53: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
-	83,  // 54: orch.v1.Release.refresh:type_name -> orch.v1.Refresh
-	76,  // 55: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
-	66,  // 56: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	38,  // 57: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	84,  // 58: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	84,  // 59: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	76,  // 60: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 61: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	32,  // 62: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	67,  // 63: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	32,  // 64: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	32,  // 65: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	31,  // 66: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	76,  // 67: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	29,  // 68: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	68,  // 69: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	28,  // 70: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	24,  // 71: orch.v1.Service.failing:type_name -> orch.v1.Regression
-	69,  // 72: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	30,  // 73: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	76,  // 74: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	38,  // 75: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	85,  // 76: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	76,  // 77: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	76,  // 78: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	76,  // 79: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 80: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	76,  // 81: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	38,  // 82: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	86,  // 83: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 84: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	39,  // 85: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	40,  // 86: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	76,  // 87: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 88: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	76,  // 89: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	70,  // 90: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	76,  // 91: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	37,  // 92: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	38,  // 93: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	38,  // 94: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	38,  // 95: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	38,  // 96: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	71,  // 97: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	76,  // 98: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	36,  // 99: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	72,  // 100: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	73,  // 101: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	76,  // 102: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	38,  // 103: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	76,  // 104: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	76,  // 105: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	38,  // 106: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 107: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	76,  // 108: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	76,  // 109: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	76,  // 110: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	76,  // 111: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	76,  // 112: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	42,  // 113: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	87,  // 114: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	76,  // 115: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	38,  // 116: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	76,  // 117: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	41,  // 118: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	76,  // 119: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
-	76,  // 120: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
-	2,   // 121: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 122: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	76,  // 123: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	40,  // 124: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	88,  // 125: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	76,  // 126: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 127: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	45,  // 128: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	76,  // 129: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	84,  // 130: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	84,  // 131: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	38,  // 132: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 133: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	76,  // 134: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	76,  // 135: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 136: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	77,  // 137: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	89,  // 138: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	77,  // 139: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	46,  // 140: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 141: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	74,  // 142: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	38,  // 143: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	47,  // 144: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
-	76,  // 145: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
-	76,  // 146: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	76,  // 147: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
-	76,  // 148: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
-	76,  // 149: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
-	75,  // 150: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	76,  // 151: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 152: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	76,  // 153: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 154: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	90,  // 155: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	76,  // 156: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	78,  // 157: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	76,  // 158: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	56,  // 159: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	54,  // 160: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	91,  // 161: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	92,  // 162: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	61,  // 163: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	61,  // 164: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	76,  // 165: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 166: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	60,  // 167: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	61,  // 168: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	76,  // 169: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	55,  // 170: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	76,  // 171: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	76,  // 172: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 173: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	76,  // 174: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	76,  // 175: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	76,  // 176: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	25,  // 177: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	76,  // 178: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	179, // [179:179] is the sub-list for method output_type
-	179, // [179:179] is the sub-list for method input_type
-	179, // [179:179] is the sub-list for extension type_name
-	179, // [179:179] is the sub-list for extension extendee
-	0,   // [0:179] is the sub-list for field type_name
+	81,  // 37: orch.v1.NodeFacts.limits:type_name -> orch.v1.Limit
+	17,  // 38: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	82,  // 39: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	76,  // 40: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	20,  // 41: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	76,  // 42: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 43: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	76,  // 44: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	83,  // 45: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	76,  // 46: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 47: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	26,  // 48: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	65,  // 49: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	38,  // 50: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	38,  // 51: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	25,  // 52: orch.v1.Release.source:type_name -> orch.v1.Source
+	24,  // 53: orch.v1.Release.regressions:type_name -> orch.v1.Regression
+	23,  // 54: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
+	84,  // 55: orch.v1.Release.refresh:type_name -> orch.v1.Refresh
+	76,  // 56: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
+	66,  // 57: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	38,  // 58: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	85,  // 59: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	85,  // 60: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	76,  // 61: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 62: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	32,  // 63: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	67,  // 64: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	32,  // 65: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	32,  // 66: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	31,  // 67: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	76,  // 68: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	29,  // 69: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	68,  // 70: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	28,  // 71: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	24,  // 72: orch.v1.Service.failing:type_name -> orch.v1.Regression
+	69,  // 73: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	30,  // 74: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	76,  // 75: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	38,  // 76: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	86,  // 77: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	76,  // 78: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	76,  // 79: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 80: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 81: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	76,  // 82: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	38,  // 83: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	87,  // 84: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 85: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	39,  // 86: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	40,  // 87: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	76,  // 88: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 89: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	76,  // 90: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	70,  // 91: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	76,  // 92: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	37,  // 93: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	38,  // 94: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	38,  // 95: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	38,  // 96: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	38,  // 97: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	71,  // 98: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	76,  // 99: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	36,  // 100: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	72,  // 101: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	73,  // 102: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	76,  // 103: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	38,  // 104: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	76,  // 105: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	76,  // 106: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	38,  // 107: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 108: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	76,  // 109: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	76,  // 110: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	76,  // 111: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 112: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	76,  // 113: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	42,  // 114: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	88,  // 115: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	76,  // 116: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	38,  // 117: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	76,  // 118: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	41,  // 119: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	76,  // 120: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	76,  // 121: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
+	2,   // 122: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 123: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	76,  // 124: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	40,  // 125: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	89,  // 126: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	76,  // 127: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 128: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	45,  // 129: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	76,  // 130: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	85,  // 131: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	85,  // 132: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	38,  // 133: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	77,  // 134: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	76,  // 135: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	76,  // 136: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 137: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	77,  // 138: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	90,  // 139: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	77,  // 140: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	46,  // 141: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 142: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	74,  // 143: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	38,  // 144: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	47,  // 145: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	76,  // 146: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
+	76,  // 147: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	76,  // 148: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	76,  // 149: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	76,  // 150: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	75,  // 151: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	76,  // 152: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 153: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	76,  // 154: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	50,  // 155: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	91,  // 156: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	76,  // 157: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	78,  // 158: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	76,  // 159: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	56,  // 160: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	54,  // 161: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	92,  // 162: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	93,  // 163: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	61,  // 164: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 165: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	76,  // 166: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 167: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	60,  // 168: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	61,  // 169: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	76,  // 170: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	55,  // 171: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	76,  // 172: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	76,  // 173: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 174: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	76,  // 175: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	76,  // 176: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	76,  // 177: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	25,  // 178: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	76,  // 179: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	180, // [180:180] is the sub-list for method output_type
+	180, // [180:180] is the sub-list for method input_type
+	180, // [180:180] is the sub-list for extension type_name
+	180, // [180:180] is the sub-list for extension extendee
+	0,   // [0:180] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }

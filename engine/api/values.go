@@ -536,6 +536,9 @@ const (
 	CheckDNS      = "dns"
 	CheckOverlay  = "overlay"
 	CheckFirewall = "firewall"
+
+	CheckOutside   = "outside"   // the path from tasks to what lies beyond their node
+	CheckResolvers = "resolvers" // the host's DNS servers, which resolve all other names for tasks
 )
 
 // Streams of a task's output.
@@ -601,6 +604,22 @@ const (
 	SymptomOutOfPids       = "out_of_pids"
 	SymptomPaused          = "task_paused"
 	SymptomWarning         = "task_warning"
+	SymptomLimitNear       = "limit_near"
+	SymptomLimitReached    = "limit_reached"
+)
+
+// Resources of a Limit.
+const (
+	LimitOpenFiles        = "open_files"
+	LimitUserProcesses    = "user_processes"
+	LimitLocalPorts       = "local_ports"
+	LimitTmpfsBytes       = "tmpfs_bytes"
+	LimitTmpfsInodes      = "tmpfs_inodes"
+	LimitProcessIDs       = "process_ids"
+	LimitThreads          = "threads"
+	LimitConnections      = "tracked_connections"
+	LimitInotifyInstances = "inotify_instances"
+	LimitInotifyWatches   = "inotify_watches"
 )
 
 // Kinds of a Consumer.

@@ -42,6 +42,9 @@ type upstream struct {
 	servers []string
 	avoided map[string]time.Time // servers that did not answer, and until when they are tried last
 	cache   map[dns.Question]cacheEntry
+	// lastAnswered is the latest question that a resolver has answered, and isSuspect is set if one has failed since.
+	lastAnswered dns.Question
+	isSuspect    bool
 }
 
 type cacheEntry struct {
@@ -109,11 +112,13 @@ func (u *upstream) find(ctx context.Context, key dns.Question, q *dns.Msg, file 
 			continue
 		}
 		u.cacheResponse(key, a)
+		u.noteAnswer(key)
 		return a
 	}
 	a := failure(q, dns.RcodeServerFailure)
 	if ctx.Err() == nil {
 		u.put(key, a, failureCacheTime)
+		u.noteFailure()
 	}
 	return a
 }

@@ -28,8 +28,11 @@ func (a *Admission) Explain(ctx context.Context) (causes []error) {
 		causes = append(causes, fmt.Errorf("firewalld runs, but Docker hasn't added %s to its zone: restart Docker, "+
 			"or run `firewall-cmd --zone=trusted --add-interface=orb+`, and again with --permanent", bridge))
 	}
-	return append(causes, a.droppingChains()...)
+	return append(causes, a.droppingChains(*nftables.ChainHookInput, *nftables.ChainHookForward)...)
 }
+
+// ExplainForwarding returns the hand-written nftables chains that may drop what tasks send to other hosts.
+func (a *Admission) ExplainForwarding() []error { return a.droppingChains(*nftables.ChainHookForward) }
 
 // withoutZone returns one of the bridges that is in none of firewalld's zones. It returns "" if there is none, or if
 // firewalld doesn't answer.
@@ -60,7 +63,7 @@ var remedies = map[nftables.ChainHook]string{
 
 // droppingChains names the chains of hand-written nftables rulesets that drop by default and don't mention orch's
 // devices. orch leaves them alone: their owner replaces them as a whole.
-func (a *Admission) droppingChains() (causes []error) {
+func (a *Admission) droppingChains(hooks ...nftables.ChainHook) (causes []error) {
 	c := new(nftables.Conn)
 	chains, err := c.ListChains()
 	if err != nil {
@@ -68,7 +71,7 @@ func (a *Admission) droppingChains() (causes []error) {
 	}
 	for _, chain := range chains {
 		table := chain.Table
-		if chain.Hooknum == nil || remedies[*chain.Hooknum] == "" || families[table.Family] == "" {
+		if chain.Hooknum == nil || !slices.Contains(hooks, *chain.Hooknum) || families[table.Family] == "" {
 			continue // it doesn't filter the IPv4 packets that arrive or are forwarded
 		}
 		if table.Name == a.Firewall.Table || table.Name == "firewalld" {

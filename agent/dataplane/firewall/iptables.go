@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // backend is one of the two implementations of iptables. Their rules are separate, and a packet has to pass both.
@@ -28,6 +29,7 @@ var (
 type iptables struct {
 	want     []chain
 	verified map[string]string // the revision at which the chains were found as wanted, by backend
+	listings sync.Map          // the output of `iptables -S` when it last ran, by backend
 }
 
 // sync writes the chains unless they are up to date. It runs iptables only if they or the host's rules have changed.
@@ -55,7 +57,7 @@ func (t *iptables) syncBackend(ctx context.Context, b backend, want []chain) err
 	if revision == "" || revision == t.verified[b.program] {
 		return nil // the backend isn't in use, or its rules haven't changed
 	}
-	written, err := b.write(ctx, want)
+	written, err := t.write(ctx, b, want)
 	// A write changes the revision. Reading that again here could also cover another program's change, such as a flush
 	// of orch's chains. So only a revision at which nothing had to be written counts as verified.
 	if err == nil && !written {
@@ -65,7 +67,7 @@ func (t *iptables) syncBackend(ctx context.Context, b backend, want []chain) err
 }
 
 // write changes the chains in one step, and reports whether they differed.
-func (b backend) write(ctx context.Context, want []chain) (written bool, err error) {
+func (t *iptables) write(ctx context.Context, b backend, want []chain) (written bool, err error) {
 	program := b.find(ctx)
 	if program == "" {
 		return false, nil // a table without its program isn't the host's firewall; Explain names one that drops
@@ -74,6 +76,7 @@ func (b backend) write(ctx context.Context, want []chain) (written bool, err err
 	if err != nil {
 		return false, err
 	}
+	t.listings.Store(b.program, listed)
 	commands := changes(listed, want)
 	if len(commands) == 0 {
 		return false, nil

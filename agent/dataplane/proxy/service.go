@@ -98,6 +98,7 @@ func (s service) Inspect(
 			seen.NamesError = err.Error()
 		}
 	})
+	work.Go(func() { seen.SilentResolvers = s.p.names.SilentResolvers(ctx) })
 	var mu sync.Mutex
 	for _, node := range r.Msg.Nodes {
 		work.Go(func() {

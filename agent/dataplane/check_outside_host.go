@@ -1,0 +1,135 @@
+package dataplane
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"orch/agent/dataplane/endpoints"
+	"orch/agent/dataplane/firewall"
+	"orch/agent/dataplane/overlay"
+	"orch/engine/api"
+)
+
+// anywhere stands for the internet when a route is looked up. It is reserved (RFC 5737), and nothing is sent to it.
+var anywhere = netip.MustParseAddr("203.0.113.1")
+
+// checkOutsideSettings replaces the attempt to connect on a node that has no witness. It only reports what is certain
+// to stop tasks.
+func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Probe, found report) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	const untried = "not tried, because there is no other node to connect to; "
+	exit := deviceTo(anywhere)
+	if exit == "" {
+		found("", api.CheckOutside, nil, untried+"this host has no route to the internet")
+		return
+	}
+	for i, one := range probes {
+		packet := packetOf(one, exit, netip.Addr{})
+		path := readPath(packet, anywhere)
+		// The first network stands for all here, because following each through the rules of all would be slow.
+		if i == 0 && p.networks.admission.WasDropping(packet) {
+			path.drop = p.networks.admission.FindDrop(ctx, packet) // the rules may have changed since
+		}
+		// Docker removes a network's bridge and rules after its last task, which may have ended during the check.
+		if cause := path.certainCause(); cause != "" && p.isProbing(one.Task) {
+			text := "tasks on " + one.Network.Id + " can't reach anything beyond this node: " + cause
+			found("", api.CheckOutside, errors.New(text), "")
+			return
+		}
+	}
+	found("", api.CheckOutside, nil, untried+"this host is set up to forward the traffic of tasks")
+}
+
+func (p *Plane) isProbing(task string) bool {
+	return slices.ContainsFunc(p.Probes(), func(one endpoints.Probe) bool { return one.Task == task })
+}
+
+// inspectPath returns all that this host can tell about the path from a task to an address. It runs iptables.
+func (p *Plane) inspectPath(ctx context.Context, from endpoints.Probe, to netip.Addr) outsidePath {
+	packet := packetOf(from, deviceTo(to), to)
+	admission := p.networks.admission
+	path := readPath(packet, to)
+	path.isDefaultExit = packet.Out == deviceTo(anywhere)
+	path.isNATByDocker = p.NATBridge() != ""
+	path.lacksNAT = path.isNATByDocker && admission.LacksDockerNAT(ctx, packet.In)
+	path.drop = admission.FindDrop(ctx, packet)
+	path.droppingChains = admission.ExplainForwarding()
+	return path
+}
+
+func packetOf(from endpoints.Probe, exit string, to netip.Addr) firewall.Packet {
+	address, _ := netip.ParseAddr(from.Address) // the engine has assigned it
+	return firewall.Packet{In: overlay.Bridge(from.Network.Vni), Out: exit, From: address, To: to}
+}
+
+// readPath returns what the kernel's devices, settings and routes say about a packet to an address.
+func readPath(packet firewall.Packet, to netip.Addr) outsidePath {
+	path := outsidePath{bridge: packet.In, exit: packet.Out, from: packet.From, to: to}
+	bridge, err := netlink.LinkByName(packet.In)
+	_, path.isBridgeMissing = errors.AsType[netlink.LinkNotFoundError](err)
+	if err != nil {
+		return path
+	}
+	path.isBridgeDown = bridge.Attrs().Flags&net.FlagUp == 0
+	// The kernel goes by the device on which a packet arrives, and replies arrive on the exit. Writing ip_forward sets
+	// the value of all devices, but each may have been changed since.
+	for _, device := range []string{packet.In, packet.Out} {
+		if isOff("conf/" + device + "/forwarding") {
+			path.notForwarding = device
+			path.isForwardingOff = isOff("ip_forward")
+			return path
+		}
+	}
+	arrival := &netlink.RouteGetOptions{IifIndex: bridge.Attrs().Index, SrcAddr: packet.From.AsSlice()}
+	_, err = netlink.RouteGetWithOptions(to.AsSlice(), arrival)
+	// These are the errors of the routes blackhole, unreachable and prohibit, and that of a missing one.
+	for _, refusal := range []error{unix.EINVAL, unix.EHOSTUNREACH, unix.EACCES, unix.ENETUNREACH} {
+		path.isUnrouted = path.isUnrouted || errors.Is(err, refusal)
+	}
+	return path
+}
+
+// isOff reports whether a setting below net.ipv4 is 0.
+func isOff(setting string) bool {
+	value, _ := os.ReadFile("/proc/sys/net/ipv4/" + setting) // one that can't be read isn't known to be off
+	return strings.TrimSpace(string(value)) == "0"
+}
+
+// routeTo returns the route to an address in the network namespace of the calling thread.
+func routeTo(address netip.Addr) (netlink.Route, error) {
+	routes, err := netlink.RouteGet(address.AsSlice())
+	if err != nil {
+		return netlink.Route{}, err
+	}
+	if len(routes) == 0 {
+		return netlink.Route{}, unix.ENETUNREACH
+	}
+	return routes[0], nil
+}
+
+func isOwnAddress(address netip.Addr) bool {
+	route, err := routeTo(address)
+	return err == nil && route.Type == unix.RTN_LOCAL
+}
+
+// deviceTo returns the name of the device through which this host reaches an address, or "" if it has no route.
+func deviceTo(address netip.Addr) string {
+	route, err := routeTo(address)
+	if err != nil {
+		return ""
+	}
+	link, err := netlink.LinkByIndex(route.LinkIndex)
+	if err != nil {
+		return ""
+	}
+	return link.Attrs().Name
+}
