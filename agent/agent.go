@@ -93,6 +93,7 @@ type Agent struct {
 	mu       sync.Mutex          // never held during a call to a runtime
 	runtimes []*api.RuntimeFacts // results of the latest queries
 	symptoms []*api.Symptom
+	limits   []*api.Limit // those of the host that it is close to
 }
 
 // New returns an agent, which Run starts.

@@ -117,11 +117,12 @@ func (a *Agent) facts() *api.NodeFacts {
 	a.mu.Lock()
 	runtimes := a.runtimes
 	symptoms := a.symptoms
+	limits := a.limits
 	a.mu.Unlock()
 	f := &api.NodeFacts{
 		Hostname: host, Os: runtime.GOOS, Arch: runtime.GOARCH, CpusMilli: int64(cpus()) * 1000,
 		Version: a.cfg.Version, Runtimes: runtimes, Pid: int32(os.Getpid()),
-		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms,
+		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms, Limits: limits,
 		FilledFolders: a.volumes.FilledFolders(),
 	}
 	f.Executable, _ = os.Executable() // it is only displayed, so it may be missing

@@ -6,6 +6,7 @@ import (
 
 	"orch/agent/symptom"
 	"orch/agent/task"
+	"orch/agent/usage"
 	"orch/engine/api"
 	"orch/internal/wake"
 )
@@ -14,11 +15,14 @@ import (
 func (a *Agent) watchSymptoms(ctx context.Context) {
 	var w symptom.Watch
 	openAt := map[string]time.Time{} // when all ports of a task were last found open, by task
+	conditions := usage.Conditions{Reader: a.usage}
+	limits := a.newLimitWatch()
 	for {
 		now := time.Now()
 		processes := a.worker.Processes()
-		sample := a.sampleTasks(ctx, processes)
+		sample := a.sampleTasks(ctx, processes, conditions.Read(processes))
 		sample.Current = append(sample.Current, a.checkPorts(ctx, processes, openAt, now)...)
+		sample.Current = append(sample.Current, a.sampleLimits(limits, processes, now)...)
 		a.setSymptoms(w.Next(sample, now))
 		if !wake.Sleep(ctx, wake.Aligned(symptom.Interval)) {
 			return
@@ -27,10 +31,12 @@ func (a *Agent) watchSymptoms(ctx context.Context) {
 }
 
 // sampleTasks collects the counters of the proxy and the kernel, and the warnings of health checks.
-func (a *Agent) sampleTasks(ctx context.Context, processes map[string][]task.Processes) symptom.Sample {
+func (a *Agent) sampleTasks(
+	ctx context.Context, processes map[string][]task.Processes, conditions map[string]usage.Condition,
+) symptom.Sample {
 	sample := symptom.Sample{Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx)}
 	for id, parts := range processes {
-		c := a.usage.Condition(parts)
+		c := conditions[id]
 		c.Paused = c.Paused && !a.worker.IsFrozen(id) // a pause for a backup is no symptom
 		sample.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
 		if s := a.warningOf(id, parts); s != nil {

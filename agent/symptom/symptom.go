@@ -30,7 +30,7 @@ const (
 type Sample struct {
 	Tasks   map[string]Task     // by id
 	Traffic *api.TotalsResponse // nil: the proxy didn't respond
-	Current []*api.Symptom      // the ports that refuse connections, and the warnings of checks
+	Current []*api.Symptom      // the ports that refuse connections, the warnings of checks, and close limits
 }
 
 // Task is the condition of a task that runs.
@@ -137,7 +137,8 @@ func compare(a, b *api.Symptom) int {
 // compareIdentity orders symptoms by the fields that stay the same while one lasts.
 func compareIdentity(a, b *api.Symptom) int {
 	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Task, b.Task),
-		cmp.Compare(a.Version, b.Version), cmp.Compare(a.Port, b.Port))
+		cmp.Compare(a.Version, b.Version), cmp.Compare(a.Port, b.Port),
+		cmp.Compare(a.Limit.GetResource(), b.Limit.GetResource()), cmp.Compare(a.Limit.GetOf(), b.Limit.GetOf()))
 }
 
 // OfTask returns a symptom of a task, given by id.

@@ -22,15 +22,38 @@ type Condition struct {
 	Paused  bool   // their cgroup is frozen, or a signal has stopped the first one
 }
 
-// Condition returns the condition of a task, given by the processes of its parts. Its counters come from cgroups, so a
-// task without one has none.
-func (r *Reader) Condition(parts []task.Processes) (c Condition) {
+// Conditions reads the conditions of tasks. It remembers their cgroups, as finding those takes as long as all the
+// rest. Only one goroutine may use it.
+type Conditions struct {
+	Reader *Reader
+	groups map[task.Processes]*group
+}
+
+// Read returns the conditions of tasks, given by id with the processes of their parts. The counters come from cgroups,
+// so a task without one has none.
+func (all *Conditions) Read(tasks map[string][]task.Processes) map[string]Condition {
+	known := all.groups
+	all.groups = make(map[task.Processes]*group, len(known))
 	buf := make([]byte, bufferSize)
+	conditions := make(map[string]Condition, len(tasks))
+	for id, parts := range tasks {
+		conditions[id] = all.readTask(parts, known, buf)
+	}
+	return conditions
+}
+
+func (all *Conditions) readTask(parts []task.Processes, known map[task.Processes]*group, buf []byte) (c Condition) {
+	r := all.Reader
 	for _, p := range parts {
-		g, isHere := r.locate(p)
-		if !isHere {
-			continue
+		g := known[p]
+		if g == nil {
+			var isHere bool
+			g, isHere = r.locate(p)
+			if !isHere {
+				continue
+			}
 		}
+		all.groups[p] = g
 		if r.isStopped(p.PID, buf) {
 			c.Paused = true
 		}

@@ -42,8 +42,14 @@ func TestCondition(t *testing.T) {
 		}
 		r, err := open(filepath.Join(dir, "proc"), filepath.Join(dir, "cgroup"))
 		require.NoError(t, err)
-		require.Equal(t, Condition{3, 2, true}, r.Condition([]task.Processes{{PID: 7, Cgroup: "/c"}}), name)
-		require.Zero(t, r.Condition([]task.Processes{{PID: 7, Cgroup: "other"}}), "another process has this id")
+		conditions := Conditions{Reader: r}
+		for range 2 { // the second time, it knows the cgroup
+			all := conditions.Read(map[string][]task.Processes{
+				"here": {{PID: 7, Cgroup: "/c"}}, "elsewhere": {{PID: 7, Cgroup: "other"}},
+			})
+			require.Equal(t, Condition{3, 2, true}, all["here"], name)
+			require.Zero(t, all["elsewhere"], "another process has this id")
+		}
 	}
 }
 

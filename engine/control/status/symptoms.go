@@ -62,6 +62,13 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
 		all = append(all, TaskProblem(s.svc, warnings...))
 	}
+	all = append(all, limitProblems(s.svc, byKind[api.SymptomLimitReached])...)
+	all = append(all, limitProblems(s.svc, byKind[api.SymptomLimitNear])...)
+	if state.ActiveRun(s.svc) != nil {
+		if overdue := overdueRun(s.svc, s.view.TasksOf(s.svc.Id), s.now); overdue != nil {
+			all = append(all, overdue)
+		}
+	}
 	if s.tally.frequentRestarts != nil {
 		all = append(all, s.tally.frequentRestarts)
 	}
@@ -226,6 +233,8 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		advice := qualifyArchiveAdvice(names.Replace(first.Advice))
 		p.Text = tasks + ": " + first.Text
 		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
+	case api.SymptomLimitNear, api.SymptomLimitReached:
+		p.Text, p.Advice = describeLimit(svc, first.Limit, tasks)
 	case api.SymptomRequestsFailing: // requestsProblem words it
 	}
 	return p

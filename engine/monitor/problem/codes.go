@@ -57,6 +57,9 @@ const (
 	CodeTaskPaused       Code = api.SymptomPaused
 	CodeTaskWarning      Code = api.SymptomWarning
 	CodeTaskRestarting   Code = status.CodeRestarting
+	CodeLimitNear        Code = api.SymptomLimitNear // this and the next may also be about a node
+	CodeLimitReached     Code = api.SymptomLimitReached
+	CodeJobOverdue       Code = status.CodeJobOverdue
 	CodeDataKept         Code = status.CodeDataKept
 	CodeImageFilesHidden Code = status.CodeImageFilesHidden
 

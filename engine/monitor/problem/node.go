@@ -85,6 +85,7 @@ func (ev *Evidence) examineNode(n *api.Node, add func(Finding)) {
 	}
 	ev.examineRuntimes(n, add)
 	ev.examineDisks(n, add)
+	examineLimits(n, add)
 	if why := spec.WhyIsolated(n); why != "" && ev.NeedsDocker() {
 		add(node.finding(CodeRuntimeUnusable, "it can't connect to containers",
 			`use health.cmd() and ports with mode = "host", or Docker Engine running as root`).withDetail(why))

@@ -65,7 +65,8 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 	f := service.finding(Code(symptom.Code), symptom.Text, symptom.Advice)
 	f.Steps = symptom.Steps
 	switch {
-	case f.Code == CodeTaskWarning: // a task's own warning, which engines mark as a note too
+	case f.Code == CodeTaskWarning, f.Code == CodeLimitReached, f.Code == CodeJobOverdue:
+		// Engines mark these as notes, because they leave the service's health as it is. But they need an operator.
 		f.Severity = Warning
 	case symptom.Note: // there is no sign that clients fail because of it
 		f.Severity = Note

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -58,8 +59,11 @@ func (ev *Evidence) occurrenceOf(f Finding) string {
 	case CodeDiskFull, CodeServiceConflict:
 		return f.Problem // a number in it is a port, or part of a name
 	case CodeTaskWarning, CodeServiceWarning, CodeEngineUnfit, CodeImageMissing, CodeAuthStopped, CodeInMaintenance,
-		CodeVolumeUnusable:
+		CodeVolumeUnusable, CodeLimitNear, CodeLimitReached:
 		return quantity.ReplaceAllString(f.Problem, "N") // only the text says which of several things is wrong
+	case CodeJobOverdue:
+		run, _, _ := strings.Cut(f.Problem, " has been") // the rest changes with the time
+		return run
 	case CodeOperationFailed, CodeOperationWaiting:
 		return ev.operationsOn(f.Subject)
 	case CodeBackupUnhealthy:
