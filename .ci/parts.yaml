@@ -56,6 +56,18 @@
     - cmd/e2e/hosts/sleep_test.go
 
 - target: test-hosts
+  run: [PathToTheOutside, LimitsOfTasks, OverdueJob]
+  time: 3m
+  paths:
+    - agent/dataplane/check*
+    - agent/dataplane/firewall
+    - agent/usage/limits*
+    - engine/control/status/job_overdue.go
+    - cmd/e2e/hosts/limits_test.go
+    - cmd/e2e/hosts/outside_test.go
+    - cmd/e2e/hosts/overdue_test.go
+
+- target: test-hosts
   run: [BehindNAT]
   time: 2m
   paths:

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"orch/agent/dataplane/transparent"
-	"orch/agent/task"
 	"orch/engine/api"
 )
 
@@ -50,11 +49,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.networksErr), "")
 	} else {
 		work.Go(func() { p.checkTasks(ctx, found) })
-		work.Go(func() {
-			if !p.checkDockerNAT(ctx, found) { // otherwise it is known why tasks reach nothing outside
-				p.checkOutside(ctx, found)
-			}
-		})
+		work.Go(func() { p.checkOutside(ctx, found) })
 		for what, text := range p.networks.errors() {
 			found("", "networks", fmt.Errorf("%s: %s", what, text), "")
 		}
@@ -122,20 +117,6 @@ func (p *Plane) explainFailures(
 		causes = append(causes, &api.Finding{Node: p.cfg.Name, What: api.CheckFirewall, Text: cause.Error()})
 	}
 	return causes
-}
-
-// checkDockerNAT reports if Docker's NAT rules are gone. The rule for its default bridge stands for all, because only
-// the daemon's settings say whether there must be any.
-func (p *Plane) checkDockerNAT(ctx context.Context, found report) (areGone bool) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	if bridge := p.NATBridge(); bridge != "" && p.networks.admission.LacksDockerNAT(ctx, bridge) {
-		//lint:ignore ST1005 Docker is a name
-		found("", api.CheckFirewall, errors.New("Docker's NAT rule is missing on this node, so tasks can't reach "+
-			"the internet: "+task.RestoreDockerRules), "")
-		return true
-	}
-	return false
 }
 
 // checkProxy asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns

@@ -45,7 +45,7 @@ var errOtherGateway = errors.New("the task has another gateway")
 // checkOutside tests whether tasks reach what lies beyond this node.
 func (p *Plane) checkOutside(ctx context.Context, found report) {
 	probes := slices.DeleteFunc(p.Probes(), func(one endpoints.Probe) bool { return one.Network.Internal })
-	if len(probes) == 0 {
+	if !p.checkDockerNAT(ctx, probes, found) || len(probes) == 0 {
 		return
 	}
 	w, exists := p.findWitness(ctx)

@@ -23,13 +23,12 @@ type outsidePath struct {
 	// These are only known after a connection has failed:
 	isDefaultExit  bool // the internet is reached through the same device
 	isNATByDocker  bool // otherwise the operator writes the rules
-	lacksNAT       bool // Docker's rule for the bridge is gone
 	droppingChains []error
 }
 
 // whyInconclusive returns why a failed connection to another node says nothing about the rest of the outside, or "".
 func (p outsidePath) whyInconclusive() string {
-	if p.brokenSetting() != "" || p.lacksNAT {
+	if p.brokenSetting() != "" {
 		return ""
 	}
 	if p.drop.IsCertain && p.drop.IsForDestination {
@@ -65,8 +64,6 @@ func (p outsidePath) certainCause() string {
 		return cause
 	}
 	switch {
-	case p.lacksNAT:
-		return "Docker's NAT rule for " + p.bridge + " is missing: " + task.RestoreDockerRules
 	case !p.drop.IsCertain:
 		return ""
 	case p.drop.Rule == firewall.DropPolicy:

@@ -3,6 +3,7 @@ package dataplane
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -15,11 +16,42 @@ import (
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/dataplane/firewall"
 	"orch/agent/dataplane/overlay"
+	"orch/agent/task"
 	"orch/engine/api"
 )
 
 // anywhere stands for the internet when a route is looked up. It is reserved (RFC 5737), and nothing is sent to it.
 var anywhere = netip.MustParseAddr("203.0.113.1")
+
+// checkDockerNAT reports if Docker's NAT rules are gone, and returns whether all is well. A connection to a witness
+// can't show that: if the witness has tasks on the same network, its reply finds the task through the overlay.
+func (p *Plane) checkDockerNAT(ctx context.Context, probes []endpoints.Probe, found report) (ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	defaultBridge := p.NATBridge()
+	if defaultBridge == "" {
+		return true // the daemon's settings say that it writes no such rules
+	}
+	bridges := []string{defaultBridge}
+	for _, one := range probes {
+		bridges = append(bridges, overlay.Bridge(one.Network.Vni))
+	}
+	lacking := p.networks.admission.WithoutDockerNAT(ctx, bridges...)
+	if slices.Contains(lacking, defaultBridge) {
+		//lint:ignore ST1005 Docker is a name
+		found("", api.CheckFirewall, errors.New("Docker's NAT rule is missing on this node, so tasks can't reach "+
+			"the internet: "+task.RestoreDockerRules), "")
+		return false
+	}
+	for _, one := range probes {
+		if bridge := overlay.Bridge(one.Network.Vni); slices.Contains(lacking, bridge) && p.isProbing(one.Task) {
+			found("", api.CheckOutside, fmt.Errorf("tasks on %s can't reach the internet, because Docker's NAT rule "+
+				"for %s is missing on this node: %s", one.Network.Id, bridge, task.RestoreDockerRules), "")
+			return false
+		}
+	}
+	return true
+}
 
 // checkOutsideSettings replaces the attempt to connect on a node that has no witness. It only reports what is certain
 // to stop tasks.
@@ -39,7 +71,6 @@ func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Pro
 		if i == 0 && p.networks.admission.WasDropping(packet) {
 			path.drop = p.networks.admission.FindDrop(ctx, packet) // the rules may have changed since
 		}
-		// Docker removes a network's bridge and rules after its last task, which may have ended during the check.
 		if cause := path.certainCause(); cause != "" && p.isProbing(one.Task) {
 			text := "tasks on " + one.Network.Id + " can't reach anything beyond this node: " + cause
 			found("", api.CheckOutside, errors.New(text), "")
@@ -49,8 +80,10 @@ func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Pro
 	found("", api.CheckOutside, nil, untried+"this host is set up to forward the traffic of tasks")
 }
 
-func (p *Plane) isProbing(task string) bool {
-	return slices.ContainsFunc(p.Probes(), func(one endpoints.Probe) bool { return one.Task == task })
+// isProbing reports whether a task still stands for its network. The bridge and its rules are removed after the
+// network's last task, which may end during a check.
+func (p *Plane) isProbing(id string) bool {
+	return slices.ContainsFunc(p.Probes(), func(one endpoints.Probe) bool { return one.Task == id })
 }
 
 // inspectPath returns all that this host can tell about the path from a task to an address. It runs iptables.
@@ -60,7 +93,6 @@ func (p *Plane) inspectPath(ctx context.Context, from endpoints.Probe, to netip.
 	path := readPath(packet, to)
 	path.isDefaultExit = packet.Out == deviceTo(anywhere)
 	path.isNATByDocker = p.NATBridge() != ""
-	path.lacksNAT = path.isNATByDocker && admission.LacksDockerNAT(ctx, packet.In)
 	path.drop = admission.FindDrop(ctx, packet)
 	path.droppingChains = admission.ExplainForwarding()
 	return path

@@ -23,7 +23,6 @@ func TestWhyTasksDoNotReachTheOutside(t *testing.T) {
 		"orb1 has been deleted":                 {isBridgeMissing: true},
 		"ip link set orb1 up":                   {isBridgeDown: true},
 		"doesn't route packets from 10.200.0.5": {isUnrouted: true},
-		"NAT rule for orb1 is missing":          {lacksNAT: true},
 		"`-A FORWARD -j DROP` drops":            {drop: drop},
 		"FORWARD drops by default":              {drop: firewall.Drop{Rule: firewall.DropPolicy, IsCertain: true}},
 		"`-A FORWARD -j DROP`, which may apply": {drop: firewall.Drop{Rule: drop.Rule}},

@@ -12,53 +12,69 @@ import (
 	"orch/engine/api"
 )
 
-// LacksDockerNAT reports whether it is certain that tasks need Docker's NAT rules, and that the rule for one of its
-// bridges is gone. Docker only writes that rule when it starts. See setupNonInternalNetworkRules in the package
+// WithoutDockerNAT returns those of Docker's bridges whose NAT rule is certain to be gone, if tasks need such rules.
+// Docker only writes one when it starts or creates the network. See setupNonInternalNetworkRules in the package
 // libnetwork/drivers/bridge/internal/iptabler of moby/moby, and the package nftabler beside it.
-func (a *Admission) LacksDockerNAT(ctx context.Context, bridge string) bool {
+func (a *Admission) WithoutDockerNAT(ctx context.Context, bridges ...string) []string {
 	a.mu.Lock()
 	want := a.want
 	a.mu.Unlock()
-	return slices.ContainsFunc(want.GetNetworks(), func(n *api.InboundNetwork) bool { return !n.Internal }) &&
-		lacksNftablesNAT(bridge) && lacksLegacyNAT(ctx, bridge)
+	if !slices.ContainsFunc(want.GetNetworks(), func(n *api.InboundNetwork) bool { return !n.Internal }) {
+		return nil
+	}
+	return withoutLegacyNAT(ctx, withoutNftablesNAT(bridges))
 }
 
-// lacksNftablesNAT looks in the table of iptables-nft, and for that of Docker's own nftables backend.
-func lacksNftablesNAT(bridge string) bool {
+// withoutNftablesNAT looks in the table of iptables-nft, and for that of Docker's own nftables backend.
+func withoutNftablesNAT(bridges []string) []string {
 	c := new(nftables.Conn)
 	chains, err := c.ListChainsOfTableFamily(nftables.TableFamilyIPv4)
 	if err != nil {
-		return false
+		return nil
 	}
-	// Docker's rule is "-s SUBNET ! -o BRIDGE -j MASQUERADE". It is recognized by the negated comparison.
-	namesBridge := func(e expr.Any) bool {
-		cmp, ok := e.(*expr.Cmp)
-		return ok && cmp.Op == expr.CmpOpNeq && string(bytes.TrimRight(cmp.Data, "\x00")) == bridge
-	}
-	isNATRule := func(r *nftables.Rule) bool { return slices.ContainsFunc(r.Exprs, namesBridge) }
+	hasRule := map[string]bool{}
 	for _, chain := range chains {
 		if chain.Table.Name == "docker-bridges" {
-			return false
+			return nil
 		}
 		if chain.Table.Name != "nat" || chain.Name != "POSTROUTING" {
 			continue
 		}
 		rules, err := c.GetRules(chain.Table, chain)
-		if err != nil || slices.ContainsFunc(rules, isNATRule) {
-			return false // rules that can't be read may include it
+		if err != nil {
+			return nil // rules that can't be read may include them
+		}
+		for _, r := range rules {
+			for _, device := range negatedValues(r) {
+				hasRule[device] = true
+			}
 		}
 	}
-	return true
+	return slices.DeleteFunc(slices.Clone(bridges), func(bridge string) bool { return hasRule[bridge] })
 }
 
-func lacksLegacyNAT(ctx context.Context, bridge string) bool {
-	if !hasLegacyTable("nat") {
-		return true
+// negatedValues returns the values of a rule's negated comparisons. They identify Docker's rule, which is
+// "-s SUBNET ! -o BRIDGE -j MASQUERADE".
+func negatedValues(r *nftables.Rule) (all []string) {
+	for _, e := range r.Exprs {
+		if cmp, ok := e.(*expr.Cmp); ok && cmp.Op == expr.CmpOpNeq {
+			all = append(all, string(bytes.TrimRight(cmp.Data, "\x00")))
+		}
+	}
+	return all
+}
+
+func withoutLegacyNAT(ctx context.Context, bridges []string) []string {
+	if len(bridges) == 0 || !hasLegacyTable("nat") {
+		return bridges
 	}
 	program := legacy.find(ctx)
 	if program == "" {
-		return false
+		return nil
 	}
 	listed, err := run(ctx, "", program, "--wait", "-t", "nat", "-S", "POSTROUTING")
-	return err == nil && !strings.Contains(listed, "! -o "+bridge+" ")
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(bridges, func(bridge string) bool { return strings.Contains(listed, "! -o "+bridge+" ") })
 }

@@ -31,8 +31,8 @@ func TestLacksDockerNAT(t *testing.T) {
 		{"nft flush ruleset", true},
 	} {
 		h.sh(step.script)
-		require.Equal(t, step.want, a.LacksDockerNAT(t.Context(), "docker0"), step.script)
+		require.Equal(t, step.want, len(a.WithoutDockerNAT(t.Context(), "docker0")) > 0, step.script)
 	}
 	a.Admit(&api.Inbound{Networks: testTraffic.Networks[:1]})
-	require.False(t, a.LacksDockerNAT(t.Context(), "docker0"), "an internal network needs no NAT")
+	require.Empty(t, a.WithoutDockerNAT(t.Context(), "docker0"), "an internal network needs no NAT")
 }

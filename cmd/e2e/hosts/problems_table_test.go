@@ -48,7 +48,8 @@ const (
 	ofPort // between two rounds with the same code, whose messages would be confused
 	ofRuleset
 	ofReadOnly
-	ofHang // last, as its host can't boot again
+	ofForwarding // not next to ofRuleset, which has the same code
+	ofHang       // last, as its host can't boot again
 	rounds
 )
 
@@ -65,6 +66,8 @@ const (
 	raised    = "problem.raised"
 	checked   = `health = health.http("/health", port = 8888, interval = "2s")`
 	hasWorker = `env = {"FAULT": "workers"}`
+
+	rootOfTmpfsFull = `/proc/$(docker inspect -f '{{.State.Pid}}' $(docker ps -qf name=orch-tmpfs-full-))/root`
 )
 
 var faults = []fault{
@@ -109,6 +112,12 @@ var faults = []fault{
 		name: "pids-limit", service: hasWorker,
 		inject: releases(`resources = resources(pids = 30)`), heal: releases(`resources = resources(pids = 300)`),
 		code: "out_of_pids", cause: "the limit on processes and threads", first: raised,
+	},
+	{
+		name: "tmpfs-full", service: `shm_size = "1Mi"`, isHarmless: true,
+		inject: runs("! cat /dev/zero >" + rootOfTmpfsFull + "/dev/shm/filler"),
+		heal:   runs("rm " + rootOfTmpfsFull + "/dev/shm/filler"),
+		code:   "limit_reached", cause: "files in /dev/shm of web.1 use all", first: raised,
 	},
 	{
 		name:   "paused",
@@ -309,6 +318,11 @@ var faults = []fault{
 			nft flush ruleset; if iptables --version | grep -q legacy; then iptables -t nat -F; fi`),
 		heal: runs("iptables-restore </tmp/rules"), // restarting Docker, as advised, would send messages of its own
 		code: "network_failing", cause: "Docker's NAT rule is missing", first: raised,
+	},
+	{
+		name: "no-forwarding", round: ofForwarding, on: spare, isHarmless: true,
+		inject: runs("echo 0 >/proc/sys/net/ipv4/ip_forward"), heal: runs("echo 1 >/proc/sys/net/ipv4/ip_forward"),
+		code: "network_failing", cause: "IP forwarding is off", first: raised,
 	},
 	{
 		name: "disk-hangs", round: ofHang, on: firstLeader, mayRepeat: true,

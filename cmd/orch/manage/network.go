@@ -90,6 +90,8 @@ func networkCheck() *cobra.Command {
 cover clocks, published ports, the relay to tasks on other nodes, and the mesh
 (with small and full-size packets). On each network, orch also resolves a name
 from inside a task and sends an MTU-sized frame to tasks on the other nodes.
+It connects from that task to another node's host, to test the path to the
+outside, and reports DNS servers of the host that have stopped answering.
 Exits with 0 if all checks pass, and with 1 if any fail; each failed check shows
 the cause and what to do.`,
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -61,9 +60,6 @@ func (ev *Evidence) occurrenceOf(f Finding) string {
 	case CodeTaskWarning, CodeServiceWarning, CodeEngineUnfit, CodeImageMissing, CodeAuthStopped, CodeInMaintenance,
 		CodeVolumeUnusable, CodeLimitNear, CodeLimitReached:
 		return quantity.ReplaceAllString(f.Problem, "N") // only the text says which of several things is wrong
-	case CodeJobOverdue:
-		run, _, _ := strings.Cut(f.Problem, " has been") // the rest changes with the time
-		return run
 	case CodeOperationFailed, CodeOperationWaiting:
 		return ev.operationsOn(f.Subject)
 	case CodeBackupUnhealthy:
