@@ -50,9 +50,23 @@ func (p *Plane) checkOutside(ctx context.Context, found report) {
 	}
 	w, exists := p.findWitness(ctx)
 	if !exists {
-		p.checkOutsideSettings(ctx, probes, found)
+		if p.checkOutsideSettings(ctx, probes, found) {
+			found("", api.CheckOutside, nil, "not tried, because there is no other node to connect to; "+
+				"this host is set up to forward the traffic of tasks")
+		}
 		return
 	}
+	// Nodes often reach each other over a private network, which says nothing about the device for the internet.
+	exit := deviceTo(anywhere)
+	hasOtherExit := exit != "" && exit != deviceTo(w.address.Addr())
+	if hasOtherExit && !p.checkOutsideSettings(ctx, probes, found) {
+		return
+	}
+	p.tryWitness(ctx, probes, w, found)
+}
+
+// tryWitness connects to a witness from a task on each network.
+func (p *Plane) tryWitness(ctx context.Context, probes []endpoints.Probe, w witness, found report) {
 	attempts := make([]attempt, len(probes))
 	var work sync.WaitGroup
 	for i, one := range probes {

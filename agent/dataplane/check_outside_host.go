@@ -53,17 +53,12 @@ func (p *Plane) checkDockerNAT(ctx context.Context, probes []endpoints.Probe, fo
 	return true
 }
 
-// checkOutsideSettings replaces the attempt to connect on a node that has no witness. It only reports what is certain
-// to stop tasks.
-func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Probe, found report) {
+// checkOutsideSettings reports what is certain to stop tasks on their way to the internet, and returns whether there is
+// no such thing. It stands in for an attempt to connect where no witness lies in that direction.
+func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Probe, found report) (ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	const untried = "not tried, because there is no other node to connect to; "
-	exit := deviceTo(anywhere)
-	if exit == "" {
-		found("", api.CheckOutside, nil, untried+"this host has no route to the internet")
-		return
-	}
+	exit := deviceTo(anywhere) // without a default route, tasks may still need the host's own networks
 	for i, one := range probes {
 		packet := packetOf(one, exit, netip.Addr{})
 		path := readPath(packet, anywhere)
@@ -72,12 +67,12 @@ func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Pro
 			path.drop = p.networks.admission.FindDrop(ctx, packet) // the rules may have changed since
 		}
 		if cause := path.certainCause(); cause != "" && p.isProbing(one.Task) {
-			text := "tasks on " + one.Network.Id + " can't reach anything beyond this node: " + cause
-			found("", api.CheckOutside, errors.New(text), "")
-			return
+			err := fmt.Errorf("tasks on %s can't reach the outside: %s", one.Network.Id, cause)
+			found("", api.CheckOutside, err, "")
+			return false
 		}
 	}
-	found("", api.CheckOutside, nil, untried+"this host is set up to forward the traffic of tasks")
+	return true
 }
 
 // isProbing reports whether a task still stands for its network. The bridge and its rules are removed after the
@@ -115,11 +110,14 @@ func readPath(packet firewall.Packet, to netip.Addr) outsidePath {
 	// The kernel goes by the device on which a packet arrives, and replies arrive on the exit. Writing ip_forward sets
 	// the value of all devices, but each may have been changed since.
 	for _, device := range []string{packet.In, packet.Out} {
-		if isOff("conf/" + device + "/forwarding") {
+		if device != "" && isOff("conf/" + device + "/forwarding") {
 			path.notForwarding = device
 			path.isForwardingOff = isOff("ip_forward")
 			return path
 		}
+	}
+	if packet.Out == "" {
+		return path // the host has no route for its own packets either
 	}
 	arrival := &netlink.RouteGetOptions{IifIndex: bridge.Attrs().Index, SrcAddr: packet.From.AsSlice()}
 	_, err = netlink.RouteGetWithOptions(to.AsSlice(), arrival)

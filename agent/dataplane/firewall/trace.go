@@ -9,7 +9,7 @@ import (
 
 // Packet is the first packet of a TCP connection that a task opens to another host.
 type Packet struct {
-	In, Out string // the devices on which it arrives and leaves
+	In, Out string // the devices on which it arrives and leaves; "": unknown
 	From    netip.Addr
 	To      netip.Addr // zero: anywhere outside
 }

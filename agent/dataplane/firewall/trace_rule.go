@@ -84,6 +84,9 @@ func condition(option, value string, p Packet) match {
 }
 
 func matchDevice(pattern, device string) match {
+	if device == "" {
+		return mayMatch
+	}
 	if prefix, isWildcard := strings.CutSuffix(pattern, "+"); isWildcard {
 		return matchIf(strings.HasPrefix(device, prefix))
 	}

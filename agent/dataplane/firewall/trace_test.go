@@ -57,5 +57,6 @@ func TestTrace(t *testing.T) {
 			"\n-A DOCKER-USER -j RETURN", 1), c.packet), c.name)
 	}
 	assert.Equal(t, Drop{Rule: "-P FORWARD DROP", IsCertain: true}, trace("-P FORWARD DROP\n", toPeer), "flushed")
+	assert.False(t, trace(dockerRules, Packet{In: "orb1"}).IsCertain, "its exit is unknown")
 	assert.Zero(t, trace("-P FORWARD ACCEPT\n", toPeer))
 }

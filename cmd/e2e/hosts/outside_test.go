@@ -8,6 +8,10 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+// addDefaultRoute adds a route to a device whose other end is on the same host, so nothing leaves it.
+const addDefaultRoute = `ip link add wan type veth peer name nowhere; ip link set wan up; ip link set nowhere up
+	ip route replace default dev wan`
+
 // TestPathToTheOutside breaks the path from the tasks of one node in several ways.
 func TestPathToTheOutside(t *testing.T) {
 	t.Parallel()
@@ -48,6 +52,10 @@ func TestPathToTheOutside(t *testing.T) {
 			inject: "iptables -t mangle -I FORWARD -p tcp -j DROP", heal: "iptables -t mangle -D FORWARD 1",
 			want: "the cause is unknown",
 		},
+		{
+			inject: addDefaultRoute + "; sysctl net.ipv4.conf.wan.forwarding=0", want: "IP forwarding is off for wan",
+			heal: "sysctl net.ipv4.conf.wan.forwarding=1",
+		},
 	} {
 		w.shellOn(h, strings.ReplaceAll(c.inject, "PEER", w.Hosts[2].Addr))
 		w.checkSays(h, c.passes, c.want)
@@ -61,13 +69,11 @@ func TestPathToTheOutsideOfOneNode(t *testing.T) {
 	t.Parallel()
 	w, h := newSingleNode(t)
 	w.Deploy("out", "")
-	// The route leads to a device whose other end is on this host, too.
-	w.shellOn(h, `ip link add wan type veth peer name nowhere; ip link set wan up; ip link set nowhere up
-		ip route replace default dev wan`)
 	const healthy = "this host is set up to forward"
 	w.checkSays(h, true, healthy)
 	w.shellOn(h, "sysctl net.ipv4.ip_forward=0")
 	w.Doctor(h).Finds("IP forwarding is off")
+	w.shellOn(h, addDefaultRoute)
 	w.shellOn(h, "sysctl net.ipv4.ip_forward=1; iptables -I DOCKER-USER -o wan -j DROP")
 	w.checkSays(h, false, "the iptables rule `-A DOCKER-USER -o wan -j DROP`")
 	w.shellOn(h, "iptables -D DOCKER-USER 1")

@@ -9,7 +9,7 @@ import (
 	"orch/cmd/e2e"
 )
 
-const overduePlaybook = `stack("cron", services = [job("sync", runtime = "process", schedule = "* * * * *",
+const overduePlaybook = `stack("cron", jobs = [job("sync", runtime = "process", schedule = "* * * * *",
     stop_grace = "1s", command = ["sh", "-c", "test ! -e %s || exec sleep 3000"])])
 `
 
