@@ -110,7 +110,7 @@ func readPath(packet firewall.Packet, to netip.Addr) outsidePath {
 	// The kernel goes by the device on which a packet arrives, and replies arrive on the exit. Writing ip_forward sets
 	// the value of all devices, but each may have been changed since.
 	for _, device := range []string{packet.In, packet.Out} {
-		if device != "" && isOff("conf/" + device + "/forwarding") {
+		if device != "" && isOff("conf/"+device+"/forwarding") {
 			path.notForwarding = device
 			path.isForwardingOff = isOff("ip_forward")
 			return path
