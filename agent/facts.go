@@ -117,13 +117,14 @@ func (a *Agent) facts() *api.NodeFacts {
 	a.mu.Lock()
 	runtimes := a.runtimes
 	symptoms := a.symptoms
+	shortages := a.shortages
 	limits := a.limits
 	a.mu.Unlock()
 	f := &api.NodeFacts{
 		Hostname: host, Os: runtime.GOOS, Arch: runtime.GOARCH, CpusMilli: int64(cpus()) * 1000,
 		Version: a.cfg.Version, Runtimes: runtimes, Pid: int32(os.Getpid()),
-		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms, Limits: limits,
-		FilledFolders: a.volumes.FilledFolders(),
+		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms,
+		FilledFolders: a.volumes.FilledFolders(), Shortages: shortages, Limits: limits,
 	}
 	f.Executable, _ = os.Executable() // it is only displayed, so it may be missing
 	f.Gpus = gpus()
