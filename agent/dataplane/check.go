@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"orch/agent/dataplane/transparent"
-	"orch/agent/task"
 	"orch/engine/api"
 )
 
@@ -49,7 +49,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.networksErr), "")
 	} else {
 		work.Go(func() { p.checkTasks(ctx, found) })
-		work.Go(func() { p.checkDockerNAT(ctx, found) })
+		work.Go(func() { p.checkOutside(ctx, found) })
 		for what, text := range p.networks.errors() {
 			found("", "networks", fmt.Errorf("%s: %s", what, text), "")
 		}
@@ -119,18 +119,6 @@ func (p *Plane) explainFailures(
 	return causes
 }
 
-// checkDockerNAT reports if Docker's NAT rules are gone. The rule for its default bridge stands for all, because only
-// the daemon's settings say whether there must be any.
-func (p *Plane) checkDockerNAT(ctx context.Context, found report) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	if bridge := p.NATBridge(); bridge != "" && p.networks.admission.LacksDockerNAT(ctx, bridge) {
-		//lint:ignore ST1005 Docker is a name
-		found("", api.CheckFirewall, errors.New("Docker's NAT rule is missing on this node, so tasks can't reach "+
-			"the internet: "+task.RestoreDockerRules), "")
-	}
-}
-
 // checkProxy asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns
 // the ids of those that refuse this node, or that it refuses.
 func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string) {
@@ -154,6 +142,11 @@ func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string)
 			err = silence{seen.NamesError, "another program may use the port, or a firewall may block it"}
 		}
 		found("", "names", err, fmt.Sprintf("answering on %d networks", seen.Networks))
+	}
+	if len(seen.SilentResolvers) > 0 {
+		found("", api.CheckResolvers, fmt.Errorf("tasks can't resolve names outside the cluster, because the host's "+
+			"DNS servers (%s) have stopped answering: check them, the path to them, and /etc/resolv.conf on this node",
+			strings.Join(seen.SilentResolvers, ", ")), "")
 	}
 	if seen.ForwardError != "" {
 		found("", "nat", errors.New(seen.ForwardError), "")

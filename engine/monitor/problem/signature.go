@@ -63,7 +63,7 @@ func (ev *Evidence) occurrenceOf(f Finding) string {
 	case CodeServiceConflict:
 		return f.Problem // a number in it is a port, or part of a name
 	case CodeTaskWarning, CodeServiceWarning, CodeEngineUnfit, CodeImageMissing, CodeAuthStopped, CodeInMaintenance,
-		CodeVolumeUnusable:
+		CodeVolumeUnusable, CodeLimitNear, CodeLimitReached:
 		return quantity.ReplaceAllString(f.Problem, "N") // only the text says which of several things is wrong
 	case CodeOperationFailed, CodeOperationWaiting:
 		return ev.operationsOn(f.Subject)
