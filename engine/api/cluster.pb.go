@@ -12580,7 +12580,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x1dengine/api/usage_report.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
 	"\vInfoRequest\"\xfc\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -13587,7 +13587,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\xddZ\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xac[\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -13621,7 +13621,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tListTasks\x12\x19.orch.v1.ListTasksRequest\x1a\x1a.orch.v1.ListTasksResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12U\n" +
 	"\fListServices\x12\x1c.orch.v1.ListServicesRequest\x1a\x1d.orch.v1.ListServicesResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12L\n" +
 	"\tListNodes\x12\x19.orch.v1.ListNodesRequest\x1a\x1a.orch.v1.ListNodesResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12G\n" +
-	"\bGetUsage\x12\x18.orch.v1.GetUsageRequest\x1a\x19.orch.v1.GetUsageResponse\"\x06ҵ\x18\x02\b\x02\x12O\n" +
+	"\bGetUsage\x12\x18.orch.v1.GetUsageRequest\x1a\x19.orch.v1.GetUsageResponse\"\x06ҵ\x18\x02\b\x02\x12M\n" +
+	"\n" +
+	"GetHistory\x12\x1a.orch.v1.GetHistoryRequest\x1a\x1b.orch.v1.GetHistoryResponse\"\x06ҵ\x18\x02\b\x02\x12O\n" +
 	"\n" +
 	"GetMetrics\x12\x1a.orch.v1.GetMetricsRequest\x1a\x1b.orch.v1.GetMetricsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12U\n" +
 	"\fListNetworks\x12\x1c.orch.v1.ListNetworksRequest\x1a\x1d.orch.v1.ListNetworksResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12M\n" +
@@ -14092,48 +14094,50 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*PutRegistryLoginRequest)(nil),         // 279: orch.v1.PutRegistryLoginRequest
 	(*ListRegistryLoginsRequest)(nil),       // 280: orch.v1.ListRegistryLoginsRequest
 	(*DeleteRegistryLoginRequest)(nil),      // 281: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 282: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 283: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 284: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 285: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 286: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 287: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 288: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 289: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 290: orch.v1.DeleteBackupsRequest
-	(*RefreshStackRequest)(nil),             // 291: orch.v1.RefreshStackRequest
-	(*TunnelFrame)(nil),                     // 292: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 293: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 294: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 295: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 296: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 297: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 298: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 299: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 300: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 301: orch.v1.ListImagesResponse
-	(*ListImageStandingsResponse)(nil),      // 302: orch.v1.ListImageStandingsResponse
-	(*SetTagChecksResponse)(nil),            // 303: orch.v1.SetTagChecksResponse
-	(*PlanImagePruneResponse)(nil),          // 304: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 305: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 306: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 307: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 308: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 309: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 310: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 311: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 312: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 313: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 314: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 315: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 316: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 317: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 318: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 319: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 320: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 321: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 322: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 323: orch.v1.Membership
+	(*GetHistoryRequest)(nil),               // 282: orch.v1.GetHistoryRequest
+	(*PutBackupTargetRequest)(nil),          // 283: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 284: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 285: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 286: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 287: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 288: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 289: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 290: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 291: orch.v1.DeleteBackupsRequest
+	(*RefreshStackRequest)(nil),             // 292: orch.v1.RefreshStackRequest
+	(*TunnelFrame)(nil),                     // 293: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 294: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 295: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 296: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 297: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 298: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 299: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 300: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 301: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 302: orch.v1.ListImagesResponse
+	(*ListImageStandingsResponse)(nil),      // 303: orch.v1.ListImageStandingsResponse
+	(*SetTagChecksResponse)(nil),            // 304: orch.v1.SetTagChecksResponse
+	(*PlanImagePruneResponse)(nil),          // 305: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 306: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 307: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 308: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 309: orch.v1.DeleteRegistryLoginResponse
+	(*GetHistoryResponse)(nil),              // 310: orch.v1.GetHistoryResponse
+	(*PutBackupTargetResponse)(nil),         // 311: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 312: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 313: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 314: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 315: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 316: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 317: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 318: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 319: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 320: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 321: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 322: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 323: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 324: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 325: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	207, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -14358,226 +14362,228 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	27,  // 219: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
 	29,  // 220: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
 	31,  // 221: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 222: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 223: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 224: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 225: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 226: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 227: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 228: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 229: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 230: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 231: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 232: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 233: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 234: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 235: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 236: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 237: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 238: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 239: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	282, // 240: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	283, // 241: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	284, // 242: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	285, // 243: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	286, // 244: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	287, // 245: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	288, // 246: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	289, // 247: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	290, // 248: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 249: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 250: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 251: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 252: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 253: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 254: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	291, // 255: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
-	64,  // 256: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 257: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 258: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 259: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 260: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 261: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 262: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 263: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 264: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 265: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 266: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 267: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 268: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 269: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 270: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	292, // 271: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	293, // 272: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 273: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 274: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 275: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 276: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 277: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 278: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 279: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 280: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	170, // 281: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	172, // 282: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	174, // 283: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	176, // 284: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	178, // 285: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	180, // 286: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	182, // 287: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	294, // 288: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	295, // 289: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	296, // 290: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	186, // 291: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	188, // 292: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	184, // 293: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 294: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 295: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 296: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 297: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 298: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 299: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 300: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 301: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 302: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 303: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 304: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 305: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 306: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 307: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 308: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 309: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 310: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 311: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 312: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 313: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 314: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 315: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 316: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 317: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	189, // 318: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 319: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 320: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 321: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 322: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	297, // 323: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	298, // 324: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	299, // 325: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	300, // 326: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	301, // 327: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	302, // 328: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
-	303, // 329: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
-	304, // 330: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	305, // 331: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	306, // 332: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	307, // 333: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	308, // 334: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 335: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 336: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 337: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 338: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 339: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 340: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 341: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 342: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 343: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 344: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 345: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 346: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 347: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 348: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 349: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 350: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 351: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 352: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 353: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 354: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 355: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 356: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 357: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 358: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 359: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	309, // 360: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	310, // 361: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	311, // 362: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	312, // 363: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	313, // 364: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	314, // 365: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	315, // 366: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	316, // 367: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	317, // 368: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 369: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 370: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 371: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 372: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 373: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 374: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 375: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
-	13,  // 376: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 377: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 378: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 379: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 380: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 381: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 382: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 383: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 384: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 385: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 386: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 387: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	318, // 388: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 389: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 390: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	292, // 391: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	319, // 392: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 393: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 394: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 395: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 396: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 397: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 398: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 399: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 400: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	171, // 401: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	173, // 402: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	175, // 403: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	177, // 404: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	179, // 405: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	181, // 406: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	183, // 407: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	320, // 408: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	321, // 409: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	322, // 410: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	187, // 411: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	187, // 412: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 413: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 414: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 415: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 416: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 417: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 418: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 419: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 420: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 421: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	323, // 422: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 423: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 424: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 425: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 426: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 427: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 428: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 429: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 430: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 431: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 432: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	257, // 433: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 434: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	258, // 435: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 436: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 437: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	190, // 438: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 439: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	320, // [320:440] is the sub-list for method output_type
-	200, // [200:320] is the sub-list for method input_type
+	282, // 222: orch.v1.ClusterService.GetHistory:input_type -> orch.v1.GetHistoryRequest
+	33,  // 223: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 224: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 225: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 226: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 227: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 228: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 229: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 230: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 231: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 232: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 233: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 234: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 235: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 236: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 237: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 238: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 239: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 240: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	283, // 241: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	284, // 242: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	285, // 243: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	286, // 244: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	287, // 245: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	288, // 246: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	289, // 247: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	290, // 248: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	291, // 249: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 250: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 251: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 252: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 253: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 254: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 255: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	292, // 256: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
+	64,  // 257: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 258: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 259: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 260: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 261: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 262: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 263: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 264: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 265: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 266: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 267: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 268: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 269: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 270: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 271: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	293, // 272: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	294, // 273: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 274: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 275: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 276: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 277: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 278: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 279: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 280: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 281: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	170, // 282: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	172, // 283: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	174, // 284: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	176, // 285: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	178, // 286: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	180, // 287: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	182, // 288: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	295, // 289: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	296, // 290: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	297, // 291: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	186, // 292: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	188, // 293: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	184, // 294: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 295: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 296: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 297: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 298: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 299: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 300: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 301: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 302: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 303: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 304: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 305: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 306: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 307: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 308: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 309: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 310: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 311: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 312: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 313: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 314: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 315: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 316: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 317: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 318: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	189, // 319: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 320: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 321: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 322: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 323: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	298, // 324: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	299, // 325: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	300, // 326: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	301, // 327: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	302, // 328: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	303, // 329: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
+	304, // 330: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
+	305, // 331: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	306, // 332: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	307, // 333: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	308, // 334: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	309, // 335: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 336: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 337: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 338: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 339: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 340: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 341: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 342: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	310, // 343: orch.v1.ClusterService.GetHistory:output_type -> orch.v1.GetHistoryResponse
+	34,  // 344: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 345: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 346: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 347: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 348: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 349: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 350: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 351: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 352: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 353: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 354: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 355: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 356: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 357: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 358: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 359: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 360: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 361: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	311, // 362: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	312, // 363: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	313, // 364: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	314, // 365: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	315, // 366: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	316, // 367: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	317, // 368: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	318, // 369: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	319, // 370: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 371: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 372: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 373: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 374: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 375: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 376: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 377: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
+	13,  // 378: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 379: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 380: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 381: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 382: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 383: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 384: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 385: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 386: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 387: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 388: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 389: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	320, // 390: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 391: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 392: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	293, // 393: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	321, // 394: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 395: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 396: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 397: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 398: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 399: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 400: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 401: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 402: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	171, // 403: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	173, // 404: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	175, // 405: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	177, // 406: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	179, // 407: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	181, // 408: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	183, // 409: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	322, // 410: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	323, // 411: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	324, // 412: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	187, // 413: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	187, // 414: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 415: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 416: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 417: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 418: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 419: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 420: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 421: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 422: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 423: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	325, // 424: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 425: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 426: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 427: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 428: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 429: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 430: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 431: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 432: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 433: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 434: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	257, // 435: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 436: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	258, // 437: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 438: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 439: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	190, // 440: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 441: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	321, // [321:442] is the sub-list for method output_type
+	200, // [200:321] is the sub-list for method input_type
 	200, // [200:200] is the sub-list for extension type_name
 	200, // [200:200] is the sub-list for extension extendee
 	0,   // [0:200] is the sub-list for field type_name
@@ -14604,6 +14610,7 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_tag_proto_init()
+	file_engine_api_usage_report_proto_init()
 	file_engine_api_verdict_proto_init()
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()

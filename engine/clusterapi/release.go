@@ -28,6 +28,7 @@ func (s *Server) Plan(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
+	plan.Warnings = append(plan.Warnings, memoryLimitWarnings(ctx, s.Store.View(), s.Nodes, d.Release.Spec)...)
 	plan.Reaches = changedReaches(s.Store.View(), d)
 	plan.Detached = s.findDetachedData(ctx, d, withSizes)
 	// Some operators can see this stack without being allowed to deploy it, so say which configs they could read.
@@ -77,9 +78,11 @@ func (s *Server) Apply(
 		}
 		return connect.NewResponse(out), nil
 	}
+	lowLimits := memoryLimitWarnings(ctx, s.Store.View(), s.Nodes, d.Release.Spec) // before the services change
 	out, err := s.commit(ctx, d)
 	if err == nil {
 		out.Msg.Reverts, out.Msg.Detached = reverts, detached
+		out.Msg.Warnings = append(out.Msg.Warnings, lowLimits...)
 	}
 	return out, err
 }

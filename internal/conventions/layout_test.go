@@ -242,6 +242,7 @@ var may = map[string][]string{
 		"engine/state", "engine/volume/drain", "engine/monitor/event",
 		"engine/verdict", // the way back from a failed refresh
 	},
+	"engine/monitor/history": {"engine/api", "engine/spec", "engine/state", "engine/state/phrase"},
 	"engine/monitor/problem": {
 		"engine/advice", "engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
 		"engine/security/access", "engine/spec", "engine/state", "engine/volume/drain", "engine/verdict",
@@ -286,7 +287,7 @@ var may = map[string][]string{
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
 		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem", "engine/monitor/review",
-		"engine/advice", "engine/image/tagcheck", "engine/image/refresh",
+		"engine/advice", "engine/image/tagcheck", "engine/image/refresh", "engine/monitor/history",
 	},
 	"engine/clusterapi/draft": {
 		"engine/certs",                      // whether a route's own certificate is usable
@@ -553,6 +554,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"agent/forecast":               nil,
 	"internal/traffic":             nil,
 	"engine/monitor/problem":       nil,
+	"engine/monitor/history":       nil,
 	"engine/monitor/review":        nil,
 	"cmd/internal/web/chart":       nil,
 }

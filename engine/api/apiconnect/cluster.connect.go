@@ -96,6 +96,9 @@ const (
 	ClusterServiceListNodesProcedure = "/orch.v1.ClusterService/ListNodes"
 	// ClusterServiceGetUsageProcedure is the fully-qualified name of the ClusterService's GetUsage RPC.
 	ClusterServiceGetUsageProcedure = "/orch.v1.ClusterService/GetUsage"
+	// ClusterServiceGetHistoryProcedure is the fully-qualified name of the ClusterService's GetHistory
+	// RPC.
+	ClusterServiceGetHistoryProcedure = "/orch.v1.ClusterService/GetHistory"
 	// ClusterServiceGetMetricsProcedure is the fully-qualified name of the ClusterService's GetMetrics
 	// RPC.
 	ClusterServiceGetMetricsProcedure = "/orch.v1.ClusterService/GetMetrics"
@@ -413,6 +416,9 @@ type ClusterServiceClient interface {
 	ListNodes(context.Context, *connect.Request[api.ListNodesRequest]) (*connect.Response[api.ListNodesResponse], error)
 	// GetUsage asks the nodes what they, their tasks and services use.
 	GetUsage(context.Context, *connect.Request[api.GetUsageRequest]) (*connect.Response[api.GetUsageResponse], error)
+	// GetHistory asks the nodes what they and the services have used during up to 30 days. A caller who is limited to
+	// stacks only gets the services of those.
+	GetHistory(context.Context, *connect.Request[api.GetHistoryRequest]) (*connect.Response[api.GetHistoryResponse], error)
 	// GetMetrics returns the leader's metrics, which include those of the cluster. GET /metrics returns an engine's own.
 	GetMetrics(context.Context, *connect.Request[api.GetMetricsRequest]) (*connect.Response[api.GetMetricsResponse], error)
 	ListNetworks(context.Context, *connect.Request[api.ListNetworksRequest]) (*connect.Response[api.ListNetworksResponse], error)
@@ -724,6 +730,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceGetUsageProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("GetUsage")),
+			connect.WithClientOptions(opts...),
+		),
+		getHistory: connect.NewClient[api.GetHistoryRequest, api.GetHistoryResponse](
+			httpClient,
+			baseURL+ClusterServiceGetHistoryProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("GetHistory")),
 			connect.WithClientOptions(opts...),
 		),
 		getMetrics: connect.NewClient[api.GetMetricsRequest, api.GetMetricsResponse](
@@ -1341,6 +1353,7 @@ type clusterServiceClient struct {
 	listServices            *connect.Client[api.ListServicesRequest, api.ListServicesResponse]
 	listNodes               *connect.Client[api.ListNodesRequest, api.ListNodesResponse]
 	getUsage                *connect.Client[api.GetUsageRequest, api.GetUsageResponse]
+	getHistory              *connect.Client[api.GetHistoryRequest, api.GetHistoryResponse]
 	getMetrics              *connect.Client[api.GetMetricsRequest, api.GetMetricsResponse]
 	listNetworks            *connect.Client[api.ListNetworksRequest, api.ListNetworksResponse]
 	checkStack              *connect.Client[api.CheckStackRequest, api.CheckStackResponse]
@@ -1549,6 +1562,11 @@ func (c *clusterServiceClient) ListNodes(ctx context.Context, req *connect.Reque
 // GetUsage calls orch.v1.ClusterService.GetUsage.
 func (c *clusterServiceClient) GetUsage(ctx context.Context, req *connect.Request[api.GetUsageRequest]) (*connect.Response[api.GetUsageResponse], error) {
 	return c.getUsage.CallUnary(ctx, req)
+}
+
+// GetHistory calls orch.v1.ClusterService.GetHistory.
+func (c *clusterServiceClient) GetHistory(ctx context.Context, req *connect.Request[api.GetHistoryRequest]) (*connect.Response[api.GetHistoryResponse], error) {
+	return c.getHistory.CallUnary(ctx, req)
 }
 
 // GetMetrics calls orch.v1.ClusterService.GetMetrics.
@@ -2077,6 +2095,9 @@ type ClusterServiceHandler interface {
 	ListNodes(context.Context, *connect.Request[api.ListNodesRequest]) (*connect.Response[api.ListNodesResponse], error)
 	// GetUsage asks the nodes what they, their tasks and services use.
 	GetUsage(context.Context, *connect.Request[api.GetUsageRequest]) (*connect.Response[api.GetUsageResponse], error)
+	// GetHistory asks the nodes what they and the services have used during up to 30 days. A caller who is limited to
+	// stacks only gets the services of those.
+	GetHistory(context.Context, *connect.Request[api.GetHistoryRequest]) (*connect.Response[api.GetHistoryResponse], error)
 	// GetMetrics returns the leader's metrics, which include those of the cluster. GET /metrics returns an engine's own.
 	GetMetrics(context.Context, *connect.Request[api.GetMetricsRequest]) (*connect.Response[api.GetMetricsResponse], error)
 	ListNetworks(context.Context, *connect.Request[api.ListNetworksRequest]) (*connect.Response[api.ListNetworksResponse], error)
@@ -2384,6 +2405,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceGetUsageProcedure,
 		svc.GetUsage,
 		connect.WithSchema(clusterServiceMethods.ByName("GetUsage")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceGetHistoryHandler := connect.NewUnaryHandler(
+		ClusterServiceGetHistoryProcedure,
+		svc.GetHistory,
+		connect.WithSchema(clusterServiceMethods.ByName("GetHistory")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceGetMetricsHandler := connect.NewUnaryHandler(
@@ -3020,6 +3047,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceListNodesHandler.ServeHTTP(w, r)
 		case ClusterServiceGetUsageProcedure:
 			clusterServiceGetUsageHandler.ServeHTTP(w, r)
+		case ClusterServiceGetHistoryProcedure:
+			clusterServiceGetHistoryHandler.ServeHTTP(w, r)
 		case ClusterServiceGetMetricsProcedure:
 			clusterServiceGetMetricsHandler.ServeHTTP(w, r)
 		case ClusterServiceListNetworksProcedure:
@@ -3311,6 +3340,10 @@ func (UnimplementedClusterServiceHandler) ListNodes(context.Context, *connect.Re
 
 func (UnimplementedClusterServiceHandler) GetUsage(context.Context, *connect.Request[api.GetUsageRequest]) (*connect.Response[api.GetUsageResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.GetUsage is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) GetHistory(context.Context, *connect.Request[api.GetHistoryRequest]) (*connect.Response[api.GetHistoryResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.GetHistory is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) GetMetrics(context.Context, *connect.Request[api.GetMetricsRequest]) (*connect.Response[api.GetMetricsResponse], error) {
