@@ -10,7 +10,7 @@
 //	               [-only scaling,asleep,wake,cycles,step] [-cycles 100]
 //	               [-megabytes 2000]
 //	bench -network [-orch bin/orch] [-rounds 3] [-only proxy,compress,idle,start,convergence]
-//	bench -scale [-nodes 1000] [-tasks 10000] [-only one,square,many,networks,tenth,hundredth,plan,soak]
+//	bench -scale [-nodes 1000] [-tasks 10000] [-only one,square,many,networks,tenth,hundredth,plan,history,soak]
 //	             [-profile FOLDER]
 //
 // The second form is `make bench-cluster`, see package cluster; the third is

@@ -21,7 +21,7 @@ import (
 // Config is the size of the cluster, and what to measure.
 type Config struct {
 	Nodes, Tasks int
-	Only         string // comma-separated parts: shapes, plan or soak; empty: usualParts
+	Only         string // comma-separated parts: shapes, plan, history or soak; empty: usualParts
 	Minutes      int    // of the soak
 	Orch         string // the binary, to measure commands
 	Profile      string // folder for profiles of the engine; empty: none
@@ -67,10 +67,12 @@ func Run(ctx context.Context, c Config) (err error) {
 			all, err = append(all, cluster.measure(s)), cluster.close()
 		case name == "plan":
 			err = c.newCluster(ctx, name, 1).plan()
+		case name == "history":
+			err = c.newCluster(ctx, name, 1).history(c.Tasks)
 		case name == "soak":
 			err = c.newCluster(ctx, name, 3).soak()
 		default:
-			err = errors.New("no such part: use one, square, many, networks, tenth, hundredth, plan or soak")
+			err = errors.New("no such part: use one, square, many, networks, tenth, hundredth, plan, history or soak")
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)

@@ -62,7 +62,7 @@ func Agents(
 		all[i] = session.Config{
 			NodeID: id, Name: id, Engines: func() []string { return engines },
 			Worker: w, Network: &network{fleet: f, node: id}, Unpack: f.unpack, Logger: slog.New(slog.DiscardHandler),
-			Answer: func(context.Context, *api.Ask) *api.Answer { return &api.Answer{Error: "it is simulated"} },
+			Answer: answer,
 			Facts: session.NewFacts(&api.NodeFacts{
 				Hostname: id, CpusMilli: 64_000, Memory: 64 << 30, CommandSet: api.CommandSet,
 				Runtimes: []*api.RuntimeFacts{{Name: api.RuntimeProcess}, {Name: api.RuntimeDocker}},

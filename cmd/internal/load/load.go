@@ -1,5 +1,5 @@
-// Package load computes what nodes, services and tasks use: now, from two responses of the nodes, and during the last
-// hour, from one response with histories.
+// Package load computes what nodes, services and tasks use: now, from two responses of the nodes, during the last hour,
+// from one response with histories, and during up to 30 days, from the report that the engine has merged.
 package load
 
 import (

@@ -39,6 +39,7 @@ func (s *session) loadVolumes(ctx context.Context, volumes *listedVolumes, reque
 func (s *session) node(name string, q url.Values) content {
 	volumes := &listedVolumes{}
 	var history recent[api.GetUsageResponse]
+	longHistory := newLongHistory(pathOf("node", name), q)
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		n := cs.nodeNamed(name)
 		if n == nil {
@@ -55,8 +56,17 @@ func (s *session) node(name string, q url.Values) content {
 		}
 		h.Buttons = append(h.Buttons, cs.nodeButtons(n, tasks, volumes)...)
 		all := pathOf("node", name) + "?all"
+		var ranges, charts *tree.Element
+		if n.Status == api.NodeUp || longHistory.isChosen() { // a node that is down can't send its history
+			ranges = longHistory.choices()
+		}
+		if longHistory.isChosen() {
+			charts = longHistory.charts(ctx, s.client, &api.GetHistoryRequest{Node: name}, hostHistoryCharts)
+		} else {
+			charts = cs.nodeCharts(n, history)
+		}
 		return pageOf(
-			h.element(), cs.nodeProblem(n), cs.nodeCharts(n, history),
+			h.element(), cs.nodeProblem(n), ranges, charts,
 			cs.nodeTasks(tasks, q.Has("all"), all), nodeVolumeTable(volumes, q.Has("all"), all),
 		), nil
 	}

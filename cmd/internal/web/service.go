@@ -28,6 +28,7 @@ func (s *session) service(id string, q url.Values) content {
 	var details serviceDetails
 	var rollback serviceRollback
 	var source runningSource
+	history := newLongHistory(pathOf("service", id), q)
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		svc := cs.service(id)
 		switch {
@@ -60,8 +61,14 @@ func (s *session) service(id string, q url.Values) content {
 			rollout.element("rollout:" + id), noRollback,
 		}
 		items = append(items, scaling.elements(ctx, s.client, id, svc)...)
+		items = append(items, history.choices())
+		if history.isChosen() {
+			request := &api.GetHistoryRequest{Service: id}
+			items = append(items, history.charts(ctx, s.client, request, serviceHistoryCharts))
+		} else {
+			items = append(items, serviceCharts(usage, id, svc.Autoscale != nil))
+		}
 		items = append(items,
-			serviceCharts(usage, id, svc.Autoscale != nil),
 			taskList(cs, tasks, usage.response, pathOf("service", id), q),
 			logCard(pathOf("service", id), q, "span-8"))
 		items = append(items, serviceConfiguration(details)...)

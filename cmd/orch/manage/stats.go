@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,15 +16,28 @@ import (
 )
 
 func statsCommand() *cobra.Command {
-	var output string
+	var output, node string
+	var since cli.Moment
 	cmd := &cobra.Command{
-		Use: "stats [STACK | STACK/SERVICE]", Short: "Show CPU and memory usage over the last hour",
+		Use: "stats [STACK | STACK/SERVICE]", Short: "Show resource usage over the last hour, or up to 30 days",
 		Args: cli.UpTo(1),
 		Long: `Show the CPU and memory usage of nodes and tasks over the last hour: the
 average, the peak and a graph. Nodes keep this history in memory as 15-second
-averages. ` + "`orch top`" + ` shows current usage.`,
+averages. ` + "`orch top`" + ` shows current usage.
+
+With --since, show the history that nodes keep on disk for 30 days. It has a row
+for each node and service, with requests, failures and latency. A service's CPU
+and memory are those of one task with its sidecars, so they compare with limits.
+For a single service, it also compares the versions and marks each release.
+--node shows the CPUs, memory and disks of one host.
+
+A blank in a graph means that there is no data. Nodes whose history is missing
+are named. An operator who is limited to stacks only sees the services of those.`,
+		Example: `  orch stats --since 7d
+  orch stats --since 30d shop/web
+  orch stats --since 30d --node n1`,
 	}
-	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+	showLastHour := clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.GetUsageRequest{Stack: strings.Join(args, ""), History: true}
 		if strings.Contains(request.Stack, "/") {
 			request.Stack, request.Service = "", request.Stack
@@ -35,8 +49,8 @@ averages. ` + "`orch top`" + ` shows current usage.`,
 		if output == "json" {
 			return cli.PrintMessage(cmd, r)
 		}
-		for _, node := range slices.Sorted(maps.Keys(r.Silent)) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Node %s is not responding: %s\n", node, r.Silent[node])
+		for _, name := range slices.Sorted(maps.Keys(r.Silent)) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Node %s is not responding: %s\n", name, r.Silent[name])
 		}
 		t := &cli.Table{Header: []string{"NODE / TASK", "CPUS", "MOST", "LAST HOUR", "MEM", "MOST", "LAST HOUR"}}
 		var tasks []*api.TaskUsage
@@ -51,6 +65,18 @@ averages. ` + "`orch top`" + ` shows current usage.`,
 		}
 		return t.Print(cmd, output)
 	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !cmd.Flags().Changed("since") && node == "" {
+			return showLastHour(cmd, args)
+		}
+		request, err := historyRequest(strings.Join(args, ""), node, since.Time, time.Now())
+		if err != nil {
+			return err
+		}
+		return showHistory(cmd, request, output)
+	}
+	cmd.Flags().Var(&since, "since", "show the history since this `time`: 7d ago, 15:04 or 2006-01-02")
+	cmd.Flags().StringVar(&node, "node", "", "show the history of the host with this `name` (default range: 24h)")
 	cli.OutputFlag(cmd, &output)
 	return cmd
 }

@@ -22,6 +22,7 @@ type Spec struct {
 	Series   []Series
 	Count    Series // whole numbers, with their own axis on the right; optional
 	Marks    []Mark
+	Shades   []Shade
 	IsNarrow bool // it has room for three times instead of four
 }
 
@@ -42,6 +43,12 @@ type Mark struct {
 	Label, Title string
 }
 
+// Shade is a time within the chart whose samples are uncertain.
+type Shade struct{ From, To time.Time }
+
+// Band is a Shade that is laid out.
+type Band struct{ At, Width string }
+
 // Chart is a Spec that is laid out.
 type Chart struct {
 	Title  string
@@ -51,6 +58,7 @@ type Chart struct {
 	Counts []Tick // of the right axis, if there is one
 	Times  []Tick
 	Marks  []Tick
+	Bands  []Band
 }
 
 // Line is a Series that is laid out.
@@ -90,6 +98,9 @@ func Draw(s Spec) Chart {
 	c.Values = s.Unit.ticks(top)
 	c.Times = s.times()
 	c.Marks = s.marks()
+	for _, shade := range s.Shades {
+		c.Bands = append(c.Bands, Band{At: percent(s.x(shade.From)), Width: percent(s.x(shade.To) - s.x(shade.From))})
+	}
 	return c
 }
 
@@ -148,7 +159,10 @@ func (s Spec) times() (all []Tick) {
 	if s.IsNarrow {
 		maxTicks = 3
 	}
-	for _, minutes := range []float64{0.5, 1, 2, 5, 10, 15, 30, 60} {
+	if span > 2*day {
+		return s.dates(int(maxTicks))
+	}
+	for _, minutes := range []float64{0.5, 1, 2, 5, 10, 15, 30, 60, 120, 240, 360} {
 		if span > maxTicks*step {
 			step = time.Duration(minutes * float64(time.Minute))
 		}
@@ -168,19 +182,39 @@ func (s Spec) times() (all []Tick) {
 	return all
 }
 
-// marks returns the marks, which must be in order. Of those that are close together, only the last has a label.
+const day = 24 * time.Hour
+
+// dates returns up to maxTicks midnights, in the location of From.
+func (s Spec) dates(maxTicks int) (all []Tick) {
+	days := int(math.Ceil(float64(s.To.Sub(s.From)) / float64(day) / float64(maxTicks)))
+	year, month, first := s.From.Date()
+	start := time.Date(year, month, first+(days+1)/2, 0, 0, 0, 0, s.From.Location())
+	for t := start; t.Before(s.To); t = t.AddDate(0, 0, days) {
+		if x := s.x(t); x >= 4 && x <= 94 { // a label at the edge would be cut off
+			all = append(all, Tick{At: percent(x), Label: t.Format("Jan 2")})
+		}
+	}
+	return all
+}
+
+// marks returns the marks, which must be in order. Of labels that are close together, only the last is kept.
 func (s Spec) marks() (all []Tick) {
-	const room = 5 // the percentage of the width that a label needs
-	previous := math.Inf(-1)
+	const roomPerCharacter = 2.5 // the percentage of the width that it needs
+	labeled := -1                // the index of the last mark that has a label
+	labeledAt := math.Inf(-1)
 	for _, m := range s.Marks {
 		if !s.covers(m.At) {
 			continue
 		}
-		if s.x(m.At)-previous < room {
-			all[len(all)-1].Label = ""
+		x := s.x(m.At)
+		if m.Label != "" {
+			if x-labeledAt < roomPerCharacter*float64(max(len(m.Label), 2)) {
+				all[labeled].Label = ""
+			}
+			labeled = len(all)
+			labeledAt = x
 		}
-		previous = s.x(m.At)
-		all = append(all, Tick{percent(previous), m.Label, m.Title})
+		all = append(all, Tick{percent(x), m.Label, m.Title})
 	}
 	return all
 }

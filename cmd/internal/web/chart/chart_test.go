@@ -73,3 +73,8 @@ func TestACountHasStepsAndItsOwnAxis(t *testing.T) {
 	require.Equal(t, []string{"0", "1", "2"}, labels(c.Counts))
 	require.Equal(t, "M0.0 100.0h0H50.0V50.0H100.0V50.0", c.Lines[1].Path)
 }
+
+func TestLongRangesHaveDates(t *testing.T) {
+	c := Draw(Spec{From: noon, To: noon.AddDate(0, 0, 7)})
+	require.Equal(t, []string{"Jan 2", "Jan 4", "Jan 6", "Jan 8"}, labels(c.Times))
+}

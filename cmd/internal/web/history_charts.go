@@ -1,0 +1,138 @@
+package web
+
+import (
+	"fmt"
+	"strconv"
+
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/load"
+	"orch/cmd/internal/web/chart"
+	"orch/cmd/internal/web/tree"
+	"orch/engine/api"
+)
+
+// serviceHistoryCharts returns the charts and the versions in the history of one service.
+func serviceHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
+	if len(r.Services) == 0 || len(r.Services[0].Points) == 0 {
+		return nil
+	}
+	h := r.Services[0]
+	m := load.MeasuresOfService(h, r.Steps)
+	specs := []chart.Spec{
+		measureChart(r, "Memory per task", chart.Bytes, m.Memory, "mean", "peak"),
+		measureChart(r, "CPU per task", chart.CPUs, m.CPUs, "mean", "peak"),
+		measureChart(r, "Tasks", chart.Number, m.Tasks, "mean", ""),
+	}
+	if h.Total.GetRequests() > 0 {
+		specs = append(specs,
+			measureChart(r, "Requests", chart.PerSecond, m.Requests, "mean", "peak at least"),
+			measureChart(r, "Failed requests", chart.PerSecond, m.Failures, "mean", "peak at least"),
+			measureChart(r, "Latency (p95)", chart.Seconds, m.Latency, "overall", "worst"))
+	}
+	for _, s := range specs {
+		s.Marks = mapped(h.Marks, chartMark)
+		s.Shades = partialSteps(r, m.IsPartial)
+		items = append(items, chartOf("history:"+s.Title, s))
+	}
+	return append(items, versionSummaries(r, h))
+}
+
+// hostHistoryCharts returns the charts in the history of one node.
+func hostHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
+	if len(r.Nodes) == 0 || len(r.Nodes[0].Points) == 0 {
+		return nil
+	}
+	m := load.MeasuresOfHost(r.Nodes[0], r.Steps)
+	add := func(id, title string, unit chart.Unit, used load.Resource) {
+		items = append(items, chartOf("history:"+id, measureChart(r, title, unit, used.Measure, "mean", "peak")))
+	}
+	add("cpu", "CPUs in use, of "+strconv.Itoa(int(m.CPUs.Total)), chart.Number, m.CPUs)
+	add("memory", "Memory, of "+chart.Bytes.Format(m.Memory.Total), chart.Bytes, m.Memory)
+	for i, disk := range m.Disks {
+		add(fmt.Sprint("disk:", i), "Disk "+disk.Path+", of "+chart.Bytes.Format(disk.Total), chart.Bytes, disk)
+	}
+	return items
+}
+
+// measureChart returns a chart of a measure's means, and of its peaks unless they have no name. The names are followed
+// by the figures for the whole range.
+func measureChart(
+	r *api.GetHistoryResponse, title string, unit chart.Unit, m load.Measure, meanName, peakName string,
+) chart.Spec {
+	samples := func(values []float64) (all []load.Sample) {
+		for step, value := range values {
+			all = append(all, load.Sample{At: r.StartOf(uint32(step)).Add(r.Step.AsDuration() / 2), Value: value})
+		}
+		return all
+	}
+	s := chart.Spec{Title: title, Unit: unit, From: r.From.AsTime().Local(), To: r.StartOf(r.Steps)}
+	if peakName != "" { // first, so that the means are drawn over them
+		name := peakName + " " + unit.Format(m.Peak())
+		s.Series = append(s.Series, chart.Series{Name: name, Class: "peak", Samples: samples(m.Peaks)})
+	}
+	s.Series = append(s.Series, chart.Series{Name: meanName + " " + unit.Format(m.Mean), Samples: samples(m.Means)})
+	return s
+}
+
+func chartMark(m *api.HistoryMark) chart.Mark {
+	mark := chart.Mark{At: m.At.AsTime(), Title: dayAndMinute(m.At) + ": " + load.MarkText(m)}
+	if m.Release == 0 {
+		mark.Title = "After " + mark.Title // only its step is known
+	} else {
+		mark.Label = fmt.Sprint("#", m.Release)
+	}
+	return mark
+}
+
+// partialSteps returns the times in which some node's records are missing. It joins adjacent steps.
+func partialSteps(r *api.GetHistoryResponse, isPartial []bool) (all []chart.Shade) {
+	for step := range r.Steps {
+		if !isPartial[step] {
+			continue
+		}
+		if step == 0 || !isPartial[step-1] {
+			all = append(all, chart.Shade{From: r.StartOf(step)})
+		}
+		all[len(all)-1].To = r.StartOf(step + 1)
+	}
+	return all
+}
+
+// shownVersions is how many versions the history of a service lists.
+const shownVersions = 10
+
+// versionSummaries lists the newest versions, newest first. A phone can't show the titles of marks, so this also
+// tells when each began.
+func versionSummaries(r *api.GetHistoryResponse, h *api.ServiceHistory) *tree.Element {
+	t := table{
+		card:    card{Title: "Versions", Class: "history-versions"},
+		Columns: []string{"Version", "Seen from", "Memory per task", "CPU per task", "Requests", "Latency (p95)"},
+	}
+	if len(h.Versions) > shownVersions {
+		t.Title = fmt.Sprintf("The newest %d of %d versions", shownVersions, len(h.Versions))
+	}
+	var rows []row
+	for i := len(h.Versions) - 1; i >= 0 && len(rows) < shownVersions; i-- {
+		v := h.Versions[i]
+		p := v.Total
+		name := cell{Text: v.Version, IsCode: true}
+		if v.Release > 0 {
+			name.Note = fmt.Sprint("release ", v.Release)
+		}
+		var memory, cpu, requests, latency cell
+		if p.Tasks > 0 {
+			memory.Text = sizeText(p.TaskMemory) + ", peak " + sizeText(p.TaskMemoryPeak)
+			cpu.Text = chart.CPUs.Format(float64(p.TaskCpus)) + ", peak " + chart.CPUs.Format(float64(p.TaskCpusPeak))
+		}
+		if p.Requests > 0 {
+			requests.Text = chart.PerSecond.Format(float64(p.RequestsPerSecond))
+			requests.Note = cli.Counted(int(p.Failures), "failure")
+		}
+		if p.LatencyP95Seconds > 0 {
+			latency.Text = chart.Seconds.Format(float64(p.LatencyP95Seconds))
+		}
+		from := cell{Text: r.StartOf(p.Step).Local().Format("Jan 2 15:04")}
+		rows = append(rows, row{v.Version, []cell{name, from, memory, cpu, requests, latency}})
+	}
+	return t.element("history:versions", rows)
+}
