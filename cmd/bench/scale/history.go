@@ -19,28 +19,28 @@ func (c *cluster) history(services int) error {
 	c.join()
 	c.deploy(e, shape{Nodes: c.Nodes, Services: services, Replicas: 1}.request())
 	c.check(c.operator(e, "bench"))
-	_, baseline := c.commandCost("node", "ls")
+	_, baseline := c.commandCost("stack", "ls")
 	for _, output := range []string{"table", "json"} {
 		before := call[uint64](c, e.process, "PeakMemory", true)
 		took, cli := c.commandCost("stats", "--since", "30d", "-o", output)
 		peak := call[uint64](c, e.process, "PeakMemory", false)
 		if c.ctx.Err() == nil {
 			fmt.Fprintf(c.Out, "30 days of %d services on %d nodes, as %s: %s; engine %s (%s before); "+
-				"CLI %s (orch node ls: %s)\n", services, c.Nodes, output, seconds(took),
+				"CLI %s (orch stack ls: %s)\n", services, c.Nodes, output, seconds(took),
 				bytesize.Format(peak), bytesize.Format(before), bytesize.Format(cli), bytesize.Format(baseline))
 		}
 	}
 	return c.close()
 }
 
-// commandCost returns the time and the peak resident memory of a command. It must not write to standard error, where it
-// would name the nodes that haven't answered.
+// commandCost returns the time and the peak resident memory of a command. It fails if the command names a simulated
+// node as missing. The engine's own node has no agent, so that one always is.
 func (c *cluster) commandCost(args ...string) (took time.Duration, peak int64) {
 	cmd := exec.CommandContext(c.ctx, c.Orch, args...)
 	var errs strings.Builder
 	cmd.Stderr = &errs
 	began := time.Now()
-	if err := cmd.Run(); err != nil || errs.Len() > 0 {
+	if err := cmd.Run(); err != nil || strings.Contains(errs.String(), "node-") {
 		c.check(fmt.Errorf("orch %s: %v: %s", strings.Join(args, " "), err, errs.String()))
 		return 0, 0
 	}
