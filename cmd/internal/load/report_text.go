@@ -17,8 +17,12 @@ func Omissions(r *api.GetHistoryResponse) (sentences []string) {
 		nodesByReason[r.Silent[node]] = append(nodesByReason[r.Silent[node]], node)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(nodesByReason)) {
-		sentences = append(sentences,
-			fmt.Sprintf("The history of %s is missing: %s.", nameNodes(nodesByReason[reason]), reason))
+		nodes := nodesByReason[reason]
+		format := "The history of %s is missing: %s."
+		if len(nodes) > 1 {
+			format = "The history of %s is missing, each for this reason: %s."
+		}
+		sentences = append(sentences, fmt.Sprintf(format, nameNodes(nodes), reason))
 	}
 	var gaps []string
 	for _, node := range slices.Sorted(maps.Keys(r.Unrecorded)) {

@@ -43,13 +43,14 @@ func hostHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 		return nil
 	}
 	m := load.MeasuresOfHost(r.Nodes[0], r.Steps)
-	add := func(id, title string, unit chart.Unit, used load.Resource) {
+	add := func(id, name string, unit chart.Unit, used load.Resource) {
+		title := fmt.Sprintf("%s (%s in total)", name, unit.Format(used.Total))
 		items = append(items, chartOf("history:"+id, measureChart(r, title, unit, used.Measure, "mean", "peak")))
 	}
-	add("cpu", "CPUs in use, of "+strconv.Itoa(int(m.CPUs.Total)), chart.Number, m.CPUs)
-	add("memory", "Memory, of "+chart.Bytes.Format(m.Memory.Total), chart.Bytes, m.Memory)
+	add("cpu", "CPUs", chart.Number, m.CPUs)
+	add("memory", "Memory", chart.Bytes, m.Memory)
 	for i, disk := range m.Disks {
-		add(fmt.Sprint("disk:", i), "Disk "+disk.Path+", of "+chart.Bytes.Format(disk.Total), chart.Bytes, disk)
+		add(fmt.Sprint("disk:", i), "Disk "+disk.Path, chart.Bytes, disk)
 	}
 	return items
 }
@@ -70,8 +71,18 @@ func measureChart(
 		name := peakName + " " + unit.Format(m.Peak())
 		s.Series = append(s.Series, chart.Series{Name: name, Class: "peak", Samples: samples(m.Peaks)})
 	}
-	s.Series = append(s.Series, chart.Series{Name: meanName + " " + unit.Format(m.Mean), Samples: samples(m.Means)})
+	name := meanName + " " + meanText(unit, m.Mean)
+	s.Series = append(s.Series, chart.Series{Name: name, Samples: samples(m.Means)})
 	return s
+}
+
+// meanText never rounds a rate to 0, so that a few failures in a month don't look like none.
+func meanText(unit chart.Unit, mean float64) string {
+	const smallest = 0.01
+	if unit == chart.PerSecond && mean > 0 && mean < smallest {
+		return "below " + unit.Format(smallest)
+	}
+	return unit.Format(mean)
 }
 
 func chartMark(m *api.HistoryMark) chart.Mark {
@@ -125,7 +136,7 @@ func versionSummaries(r *api.GetHistoryResponse, h *api.ServiceHistory) *tree.El
 			cpu.Text = chart.CPUs.Format(float64(p.TaskCpus)) + ", peak " + chart.CPUs.Format(float64(p.TaskCpusPeak))
 		}
 		if p.Requests > 0 {
-			requests.Text = chart.PerSecond.Format(float64(p.RequestsPerSecond))
+			requests.Text = strconv.FormatUint(p.Requests, 10)
 			requests.Note = cli.Counted(int(p.Failures), "failure")
 		}
 		if p.LatencyP95Seconds > 0 {

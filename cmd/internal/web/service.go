@@ -65,8 +65,11 @@ func (s *session) service(id string, q url.Values) content {
 		if history.isChosen() {
 			request := &api.GetHistoryRequest{Service: id}
 			items = append(items, history.charts(ctx, s.client, request, serviceHistoryCharts))
+		} else if charts := serviceCharts(usage, id, svc.Autoscale != nil); charts != nil {
+			items = append(items, charts)
 		} else {
-			items = append(items, serviceCharts(usage, id, svc.Autoscale != nil))
+			none := element("charts:none", "service-silent", "The nodes have reported no usage for the last hour.")
+			items = append(items, group("no-charts", "history", none))
 		}
 		items = append(items,
 			taskList(cs, tasks, usage.response, pathOf("service", id), q),

@@ -51,8 +51,8 @@ func TestHistoryOfAService(t *testing.T) {
 	require.NoError(t, printHistory(cmd, &api.GetHistoryRequest{Service: "shop/web"}, r, "table"))
 	// Step 1 is a gap. In step 2, there was no task, which is a zero for their number, and nothing for their memory.
 	require.Regexp(t, `memory per task +350M +700M +▂  █▂\n`, out.String())
-	require.Regexp(t, `tasks +1 +- +█ ▁██\n`, out.String())
+	require.Regexp(t, `tasks \(mean\) +1 +- +█ ▁██\n`, out.String())
 	require.Regexp(t, `incomplete +\?\nchanges +\^\n`, out.String())
 	require.Regexp(t, `Mar 10 12:00 +release 7 \(run\), version abc`, out.String())
-	require.Contains(t, out.String(), "The history of nodes n2, n3 is missing: it is down.")
+	require.Contains(t, out.String(), "The history of nodes n2, n3 is missing, each for this reason: it is down.")
 }

@@ -75,7 +75,7 @@ func serviceHistoryTables(r *api.GetHistoryResponse, h *api.ServiceHistory) []*c
 	m := load.MeasuresOfService(h, r.Steps)
 	add("CPUs per task", m.CPUs, cpusText)
 	add("memory per task", m.Memory, bytesText)
-	graphs.Add("tasks", numberText(m.Tasks.Mean), "-", graph(m.Tasks.Means)) // nodes only record their mean number
+	graphs.Add("tasks (mean)", numberText(m.Tasks.Mean), "-", graph(m.Tasks.Means))
 	if h.Total.GetRequests() > 0 {
 		add("requests/s", m.Requests, numberText)
 		add("failures/s", m.Failures, numberText)
@@ -103,8 +103,9 @@ func serviceHistoryTables(r *api.GetHistoryResponse, h *api.ServiceHistory) []*c
 	return append(tables, changes)
 }
 
+// versionTable counts requests, as their rate would be too low for a version that only ran in a part of a step.
 func versionTable(r *api.GetHistoryResponse, h *api.ServiceHistory) *cli.Table {
-	t := &cli.Table{Header: []string{"VERSION", "RELEASE", "CPUS", "PEAK", "MEM", "PEAK", "REQ/S", "FAILED", "P95"}}
+	t := &cli.Table{Header: []string{"VERSION", "RELEASE", "CPUS", "PEAK", "MEM", "PEAK", "REQUESTS", "FAILED", "P95"}}
 	for _, v := range h.Versions {
 		release := "-"
 		if v.Release > 0 {
@@ -113,7 +114,8 @@ func versionTable(r *api.GetHistoryResponse, h *api.ServiceHistory) *cli.Table {
 		// As a history of one step, its figures follow the same rules about what is unknown.
 		m := load.MeasuresOfService(&api.ServiceHistory{Total: v.Total, Points: []*api.ServicePoint{v.Total}}, r.Steps)
 		t.Add(v.Version, release, cpusText(m.CPUs.Mean), cpusText(m.CPUs.Peak()), bytesText(m.Memory.Mean),
-			bytesText(m.Memory.Peak()), numberText(m.Requests.Mean), failedText(v.Total), secondsText(m.Latency.Mean))
+			bytesText(m.Memory.Peak()), strconv.FormatUint(v.Total.Requests, 10), failedText(v.Total),
+			secondsText(m.Latency.Mean))
 	}
 	return t
 }

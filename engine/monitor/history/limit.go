@@ -17,6 +17,9 @@ const LimitRange = 7 * 24 * time.Hour
 // ServicesToCheck returns the existing services that a stack's next spec gives new tasks with a memory limit, sorted by
 // id. A limit is part of a version, so that includes every new or changed limit.
 func ServicesToCheck(v state.View, next *api.StackSpec) (all []*api.Service) {
+	if v.Stack(next.Name).GetRemoved() {
+		return nil // the deployment begins a new stack of that name, which has no history
+	}
 	for _, svc := range v.ServicesOf(next.Name) {
 		task := spec.Find(next.Services, svc.Name).GetTask()
 		if task.GetResources().GetMemoryLimit() > 0 && spec.Version(task) != svc.Version {
