@@ -47,7 +47,8 @@ func selectHistory(v state.View, caller ca.Identity, r *api.GetHistoryRequest) (
 	if err := history.CheckRange(s.Last, r.MaxSteps); err != nil {
 		return s, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if filters := filter([]string{r.Stack, r.Service, r.Node}, func(f string) bool { return f != "" }); len(filters) > 1 {
+	subjects := filter([]string{r.Stack, r.Service, r.Node}, func(name string) bool { return name != "" })
+	if len(subjects) > 1 {
 		return s, connect.NewError(connect.CodeInvalidArgument, errors.New("name only one stack, service or node"))
 	}
 	switch {

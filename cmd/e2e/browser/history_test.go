@@ -42,10 +42,13 @@ func leakingMonth(now, stackCreated time.Time) func(time.Time) *history.Sample {
 		if daysAgo > 3.1 && daysAgo < 3.11 {
 			traffic.Failures = 150
 		}
-		task := history.TaskSample{Version: version, CPUs: float32(0.2 * busy), Memory: memory, Anonymous: memory - 20*mib}
+		task := history.TaskSample{
+			Version: version, CPUs: float32(0.2 * busy), Memory: memory, Anonymous: memory - 20*mib,
+		}
+		disk := &api.DiskPoint{Path: "/var/lib/orch", Used: uint64((50 - daysAgo) * 1024 * mib), Total: 80 << 30}
 		return &history.Sample{
 			CPUs: float32(0.5 * busy), CPUsTotal: 2, Memory: 1024*mib + 2*memory, MemoryTotal: 4096 * mib,
-			Disks: []*api.DiskPoint{{Path: "/var/lib/orch", Used: uint64((50 - daysAgo) * 1024 * mib), Total: 80 << 30}},
+			Disks: []*api.DiskPoint{disk},
 			Tasks: []history.TaskSample{task, task}, Traffic: []history.TrafficSample{traffic},
 		}
 	}

@@ -31,7 +31,9 @@ func TestHistoryRequest(t *testing.T) {
 func TestHistoryOfAService(t *testing.T) {
 	from := time.Date(2026, 3, 10, 8, 0, 0, 0, time.Local)
 	point := func(step uint32, memory uint64) *api.ServicePoint {
-		return &api.ServicePoint{Step: step, Tasks: 1, TaskMemory: memory / 2, TaskMemoryPeak: memory, Partial: step == 3}
+		return &api.ServicePoint{
+			Step: step, Tasks: 1, TaskMemory: memory / 2, TaskMemoryPeak: memory, Partial: step == 3,
+		}
 	}
 	r := &api.GetHistoryResponse{
 		From: timestamppb.New(from), Step: durationpb.New(time.Hour), Steps: 5,

@@ -89,7 +89,8 @@ func (l memoryLimit) warning(svc *api.Service, h *api.ServiceHistory, report *ap
 	}
 	at := slices.IndexFunc(h.Points, func(p *api.ServicePoint) bool { return peakOf(p) == peak })
 	return fmt.Sprintf("warning: the memory limit of service %s (%s) is below its peak of the last week: "+
-		"a task used %s %s. %s Raise the limit, or check with `orch stats --since 7d %s` whether that peak still applies",
+		"a task used %s %s. %s Raise the limit, or check with `orch stats --since 7d %s` "+
+		"whether that peak still applies",
 		svc.Name, limit, bytesize.Format(peak), describeStep(report, h.Points[at].Step), detail, svc.Id)
 }
 

@@ -25,7 +25,9 @@ var (
 
 // shop returns a stack whose only service has a memory limit.
 func shop(limit int64, sidecars ...*api.Sidecar) *api.StackSpec {
-	task := &api.TaskSpec{Runtime: api.RuntimeProcess, Resources: &api.Resources{MemoryLimit: limit}, Sidecars: sidecars}
+	task := &api.TaskSpec{
+		Runtime: api.RuntimeProcess, Resources: &api.Resources{MemoryLimit: limit}, Sidecars: sidecars,
+	}
 	web := &api.ServiceSpec{Name: "web", Mode: api.ModeReplicated, Replicas: 1, Task: task}
 	return &api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{web}}
 }
