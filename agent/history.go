@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"orch/agent/forecast"
@@ -38,7 +40,8 @@ func (a *Agent) record(ctx context.Context, r *recording, u *api.NodeUsage) {
 		sample.Disks = append(sample.Disks, point)
 	}
 	ended := a.history.Add(sample)
-	a.reviewShortages(ctx, r, review{at: now, disks: disks}, ended, started)
+	running := slices.Sorted(maps.Keys(a.worker.Processes()))
+	a.reviewShortages(ctx, r, review{at: now, disks: disks, tasks: running}, ended, started)
 }
 
 func tasksOf(started []worker.StartedTask) []*task.Task {

@@ -24,6 +24,7 @@ import (
 type review struct {
 	at    time.Time
 	disks []space.Disk
+	tasks []string // ids of those that run, sorted
 }
 
 // reviewPause is the least time between two reviews while the use of a disk keeps changing.
@@ -41,6 +42,8 @@ func (r review) isDueAfter(last review, ended *api.HostPoint, hasShortages bool)
 		return true
 	case r.at.Sub(last.at) < reviewPause:
 		return false
+	case hasShortages && !slices.Equal(r.tasks, last.tasks):
+		return true // the one that is named may have been restarted
 	default:
 		return !slices.EqualFunc(r.disks, last.disks, hasSimilarUse)
 	}
@@ -74,12 +77,11 @@ func (a *Agent) reviewShortages(
 	}
 	r.lastReview = now
 	ev := &forecast.Evidence{Now: now.at, Reported: reported, Limits: a.memoryLimits(started)}
-	running := a.worker.Processes()
 	for _, d := range now.disks {
 		point := a.diskPoint(d)
 		for _, c := range d.Consumers {
 			c = proto.CloneOf(c) // the history may have the original
-			c.TaskEnded = c.Kind != api.ConsumerVolume && running[task.MainID(c.Name)] == nil
+			c.TaskEnded = c.Kind != api.ConsumerVolume && !slices.Contains(now.tasks, task.MainID(c.Name))
 			point.Consumers = append(point.Consumers, c)
 		}
 		ev.Disks = append(ev.Disks, forecast.Disk{

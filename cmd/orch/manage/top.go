@@ -38,10 +38,10 @@ figures include its sidecars; a task on the host's network has no RECV/S or
 SENT/S. REQUESTS/S counts requests through published ports and routes, or
 connections for TCP ports.
 
-LAYER is the size of what a task has written outside its mounts, LOG of its
-output, and VOLUMES of the volumes and host folders that it may write to. These
-appear within a minute of its start. They may be minutes old, or hours if a task
-has millions of files.`,
+Sorting by disk adds three columns. LAYER is the size of what a task has written
+outside its mounts, LOG of its output, and VOLUMES of the volumes and host
+folders that it may write to. These appear within a minute of its start. They
+may be minutes old, or hours if a task has millions of files.`,
 		Example: `  orch top
   orch top shop --sort memory
   orch top --sort disk --once
@@ -69,7 +69,7 @@ has millions of files.`,
 		if output == "json" {
 			return cli.PrintJSON(cmd, l)
 		}
-		fmt.Fprint(cmd.OutOrStdout(), loadText(l, 0, output == "wide"))
+		fmt.Fprint(cmd.OutOrStdout(), loadText(l, 0, columnsOf(order, output == "wide")))
 		return printAsleep(cmd, client, t.target())
 	}
 	cmd.Flags().StringVar(&order, "sort", "cpu", "`order` of the tables: cpu, memory, requests, disk or name")

@@ -147,7 +147,7 @@ func (v *topView) lines(room int) []string {
 	if v.scrolled > 0 {
 		limit = 0 // no table is shortened
 	}
-	all := strings.Split(strings.TrimSuffix(head+loadText(&l, limit, v.wide), "\n"), "\n")
+	all := strings.Split(strings.TrimSuffix(head+loadText(&l, limit, columnsOf(v.order, v.wide)), "\n"), "\n")
 	v.scrolled = min(v.scrolled, max(0, len(all)-room+1)) // don't scroll past the last line
 	all = all[max(0, v.scrolled-1):]
 	return all[:min(len(all), room)]

@@ -49,7 +49,7 @@ func sortLoad(l *load.Load, order string) {
 }
 
 // loadText returns the tables of nodes, services and tasks, shortened to room lines; 0: all. wide adds a column.
-func loadText(l *load.Load, room int, wide bool) string {
+func loadText(l *load.Load, room int, more topColumns) string {
 	var out strings.Builder
 	for _, node := range slices.Sorted(maps.Keys(l.Silent)) {
 		reason := l.Silent[node]
@@ -59,7 +59,7 @@ func loadText(l *load.Load, room int, wide bool) string {
 			fmt.Fprintf(&out, "Node %s is not responding: %s\n", node, reason)
 		}
 	}
-	tables := [][][]string{nodeRows(l), serviceRows(l), taskRows(l, wide)}
+	tables := [][][]string{nodeRows(l), serviceRows(l), taskRows(l, more)}
 	hasOnlyHeader := func(t [][]string) bool { return len(t) == 1 }
 	tables = slices.DeleteFunc(tables, hasOnlyHeader)
 	longest := math.MaxInt
@@ -111,12 +111,21 @@ func serviceRows(l *load.Load) [][]string {
 	return services
 }
 
-func taskRows(l *load.Load, wide bool) [][]string {
+// topColumns are the optional columns of tasks. Scripts may read the last one, so the default gets no new ones.
+type topColumns struct{ wide, disk bool }
+
+func columnsOf(order string, wide bool) topColumns {
+	return topColumns{wide: wide, disk: order == "disk"}
+}
+
+func taskRows(l *load.Load, more topColumns) [][]string {
 	tasks := [][]string{{"TASK", "NODE", "CPU %", "MEM", "RECV/S", "SENT/S", "READ/S", "WRITE/S"}}
-	if wide {
+	if more.wide {
 		tasks[0] = append(tasks[0], "PROCESSES")
 	}
-	tasks[0] = append(tasks[0], "LAYER", "LOG", "VOLUMES")
+	if more.disk {
+		tasks[0] = append(tasks[0], "LAYER", "LOG", "VOLUMES")
+	}
 	for _, t := range l.Tasks {
 		row := []string{
 			t.Task, t.Node, decimal(t.CPU), bytesize.Short(t.Memory), "-", "-",
@@ -125,10 +134,12 @@ func taskRows(l *load.Load, wide bool) [][]string {
 		if t.Network {
 			row[4], row[5] = bytesize.Short(t.Received), bytesize.Short(t.Sent)
 		}
-		if wide {
+		if more.wide {
 			row = append(row, fmt.Sprint(t.Processes))
 		}
-		row = append(row, sizeIfKnown(t.Layer), sizeIfKnown(t.Log), sizeIfKnown(t.Volumes))
+		if more.disk {
+			row = append(row, sizeIfKnown(t.Layer), sizeIfKnown(t.Log), sizeIfKnown(t.Volumes))
+		}
 		tasks = append(tasks, row)
 	}
 	return tasks

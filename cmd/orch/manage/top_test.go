@@ -42,7 +42,7 @@ shop/web.1#1  n1    50.0   64M  2.0K    2.9M    0B      4.9K     3          -   
 `
 
 func TestTop(t *testing.T) {
-	if got := loadText(load.Between(sample(100), sample(102)), 0, true); got != table {
+	if got := loadText(load.Between(sample(100), sample(102)), 0, columnsOf("disk", true)); got != table {
 		t.Errorf("got:\n%s", got)
 	}
 	// The first request, the first sample of a task, and counters that started again at 0.
@@ -50,18 +50,18 @@ func TestTop(t *testing.T) {
 	before.Nodes["n1"].Tasks, before.Nodes["n1"].Services = nil, nil
 	after := sample(2)
 	after.Nodes["n1"].Time, after.Nodes["n1"].CpuSeconds = timestamppb.New(time.Unix(102, 0)), 102
-	if got := loadText(load.Between(before, after), 0, true); got != table {
+	if got := loadText(load.Between(before, after), 0, columnsOf("disk", true)); got != table {
 		t.Errorf("after their start:\n%s", got)
 	}
 	before = sample(100)
-	if got := loadText(load.Between(before, after), 0, true); got != table {
+	if got := loadText(load.Between(before, after), 0, columnsOf("disk", true)); got != table {
 		t.Errorf("after a restart:\n%s", got)
 	}
 	after.Silent = map[string]string{"n2": "it is down"}
 	before.Nodes = nil
 	const silent = "Node n1 is not shown yet: it has answered only once so far\n" +
 		"Node n2 is not responding: it is down\n"
-	if got := loadText(load.Between(before, after), 0, false); got != silent {
+	if got := loadText(load.Between(before, after), 0, topColumns{}); got != silent {
 		t.Errorf("got:\n%s", got)
 	}
 }
@@ -92,7 +92,7 @@ func TestTopFits(t *testing.T) {
 		t.Errorf("sorted by requests: %v, %v", l.Services[0], l.Tasks[0])
 	}
 	for _, room := range []int{23, 40, 200} {
-		text := loadText(l, room, false)
+		text := loadText(l, room, topColumns{})
 		if n := strings.Count(text, "\n"); n > room || n < min(room-1, 105) || !strings.HasPrefix(text, "NODE") {
 			t.Errorf("%d lines in %d:\n%s", n, room, text)
 		}
