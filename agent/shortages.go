@@ -27,9 +27,6 @@ type review struct {
 	tasks []string // ids of those that run, sorted
 }
 
-// reviewPause is the least time between two reviews while the use of a disk keeps changing.
-const reviewPause = 30 * time.Second
-
 // isDueAfter reports whether anything has changed enough since the last review. ended is the interval of the history
 // that has just ended, if any.
 func (r review) isDueAfter(last review, ended *api.HostPoint, hasShortages bool) bool {
@@ -40,8 +37,6 @@ func (r review) isDueAfter(last review, ended *api.HostPoint, hasShortages bool)
 		return true
 	case ended != nil && (hasShortages || forecast.IsMemoryShort(ended)):
 		return true
-	case r.at.Sub(last.at) < reviewPause:
-		return false
 	case hasShortages && !slices.Equal(r.tasks, last.tasks):
 		return true // the one that is named may have been restarted
 	default:
@@ -85,7 +80,7 @@ func (a *Agent) reviewShortages(
 			point.Consumers = append(point.Consumers, c)
 		}
 		ev.Disks = append(ev.Disks, forecast.Disk{
-			DiskPoint: point, IsNearlyFull: d.IsNearlyFull(), LacksInodes: d.LacksInodes(),
+			DiskPoint: point, IsNearlyFull: d.IsNearlyFull(), LacksInodes: d.LacksInodes(), HasImages: d.HasImages,
 		})
 	}
 	a.addHistory(ctx, ev, started)

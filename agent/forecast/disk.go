@@ -67,6 +67,7 @@ func (ev *Evidence) judgeDisk(s *api.Shortage, g gauge, d Disk, measure diskMeas
 		return nil
 	}
 	t.describe(s, ev.Now)
+	s.HasImages = d.HasImages
 	before, step := ev.earlierDisk(d.Path, cmp.Or(t.hours, hoursPerDay))
 	if before != nil {
 		s.ComparedTo = timestamppb.New(ev.startOfHour(step))

@@ -38,6 +38,7 @@ type Disk struct {
 	*api.DiskPoint // with all its consumers
 	IsNearlyFull   bool
 	LacksInodes    bool
+	HasImages      bool
 }
 
 // Shortages returns the shortages of a node, always in the same order.

@@ -719,8 +719,9 @@ type Shortage struct {
 	// The time since which their growth counts; unset: the history is too short.
 	ComparedTo    *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=compared_to,json=comparedTo,proto3" json:"compared_to,omitempty"`
 	MeasuredAt    *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=measured_at,json=measuredAt,proto3" json:"measured_at,omitempty"`
-	Growth        uint64                 `protobuf:"varint,13,opt,name=growth,proto3" json:"growth,omitempty"` // of `used` since compared_to
-	Sudden        bool                   `protobuf:"varint,14,opt,name=sudden,proto3" json:"sudden,omitempty"` // the forecast is from the growth of the last hour
+	Growth        uint64                 `protobuf:"varint,13,opt,name=growth,proto3" json:"growth,omitempty"`                        // of `used` since compared_to
+	Sudden        bool                   `protobuf:"varint,14,opt,name=sudden,proto3" json:"sudden,omitempty"`                        // the forecast is from the growth of the last hour
+	HasImages     bool                   `protobuf:"varint,15,opt,name=has_images,json=hasImages,proto3" json:"has_images,omitempty"` // the disk has Docker's images
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,6 +854,13 @@ func (x *Shortage) GetSudden() bool {
 	return false
 }
 
+func (x *Shortage) GetHasImages() bool {
+	if x != nil {
+		return x.HasImages
+	}
+	return false
+}
+
 var File_engine_api_usage_history_proto protoreflect.FileDescriptor
 
 const file_engine_api_usage_history_proto_rawDesc = "" +
@@ -924,7 +932,7 @@ const file_engine_api_usage_history_proto_rawDesc = "" +
 	"\x06growth\x18\x05 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06growth\x12\x1e\n" +
 	"\x05files\x18\x06 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05files\x12'\n" +
 	"\n" +
-	"task_ended\x18\a \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\ttaskEnded\"\x99\x05\n" +
+	"task_ended\x18\a \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\ttaskEnded\"\xc2\x05\n" +
 	"\bShortage\x12$\n" +
 	"\bresource\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bresource\x12\x1c\n" +
 	"\x04path\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x04path\x12\"\n" +
@@ -943,7 +951,9 @@ const file_engine_api_usage_history_proto_rawDesc = "" +
 	"\vmeasured_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
 	"measuredAt\x12 \n" +
 	"\x06growth\x18\r \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06growth\x12 \n" +
-	"\x06sudden\x18\x0e \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06suddenB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x06sudden\x18\x0e \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06sudden\x12'\n" +
+	"\n" +
+	"has_images\x18\x0f \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\thasImagesB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_usage_history_proto_rawDescOnce sync.Once

@@ -35,7 +35,7 @@ func (ev *Evidence) diskAdvice(s *api.Shortage) string {
 	if c == nil {
 		advice := "on its host, `" + du + " " + shellwords.Quote(s.Path) + "` shows what takes it up; " +
 			"delete that, or enlarge the disk"
-		if ev.NeedsDocker() {
+		if s.HasImages {
 			advice += "; `orch image prune` removes unused images"
 		}
 		return advice

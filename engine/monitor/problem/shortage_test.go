@@ -23,7 +23,7 @@ func TestShortages(t *testing.T) {
 	filling := func(consumers []*api.Consumer) *api.Shortage {
 		return &api.Shortage{
 			Resource: api.ResourceDisk, Path: "/", Used: 80 * gib, Total: 100 * gib, EndsAt: in(5 * span.Day),
-			GrowthPerDay: 4 * gib, Growth: 4 * gib, ComparedTo: in(-span.Day), Consumers: consumers,
+			GrowthPerDay: 4 * gib, Growth: 4 * gib, ComparedTo: in(-span.Day), Consumers: consumers, HasImages: true,
 		}
 	}
 	ended := grown(api.ConsumerLayer, "shop/web.1#3", 40*gib)
