@@ -76,7 +76,7 @@ stack("shop", services = [service("web", image = "busybox:1", command = ["busybo
 	fillWithGrowth(dir)
 	w.Start(h)
 	doctorSays("the folder /var/srv/data of shop/web has grown by")
-	e2e.Says(t, said, "the disk of /var/srv/data will be full in about 3d")
+	e2e.Says(t, said, "the disk of /var/srv/data will be full in about 5d")
 	w.Orch(h, "doctor") // it is only a note
 
 	w.Kill(h)
@@ -97,7 +97,7 @@ func fillWithGrowth(dir string) {
 		used := uint64((60 - 6*now.Sub(t).Hours()/24) * mib)
 		folder := &api.Consumer{Kind: api.ConsumerVolume, Service: "shop/web", Name: "/var/srv/data", Amount: used}
 		return &history.Sample{CPUsTotal: 1, MemoryTotal: 1 << 30, Disks: []*api.DiskPoint{
-			{Path: "/var/srv/data", Used: used, Total: 85 * mib, Consumers: []*api.Consumer{folder}},
+			{Path: "/var/srv/data", Used: used, Total: 92 * mib, Consumers: []*api.Consumer{folder}},
 		}}
 	})
 }
