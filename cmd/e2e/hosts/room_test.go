@@ -85,7 +85,7 @@ stack("shop", services = [service("web", image = "busybox:1", command = ["busybo
 	inTask("busybox rm /data/db")
 	doctorForgets("will be full")
 
-	w.Orch(h, "cluster", "leave", "--force")
+	w.Orch(h, "cluster", "leave", "--force", "--yes")
 	require.NoDirExists(t, dir)
 }
 
