@@ -99,7 +99,8 @@ type Agent struct {
 	runtimes  []*api.RuntimeFacts // results of the latest queries
 	symptoms  []*api.Symptom
 	shortages []*api.Shortage
-	limits    []*api.Limit // those of the host that it is close to
+	disks     []*api.DiskPoint // at the last sample
+	limits    []*api.Limit     // those of the host that it is close to
 }
 
 // New returns an agent, which Run starts.

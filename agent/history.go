@@ -34,11 +34,16 @@ func (a *Agent) record(ctx context.Context, r *recording, u *api.NodeUsage) {
 		Tasks:   taskSamples(u, change, started),
 		Traffic: a.trafficSamples(change), TrafficSeconds: change.TrafficSeconds,
 	}
+	var points []*api.DiskPoint
 	for _, d := range disks {
+		points = append(points, a.diskPoint(d))
 		point := a.diskPoint(d)
 		point.Consumers = r.consumersToRecord(d, now)
 		sample.Disks = append(sample.Disks, point)
 	}
+	a.mu.Lock()
+	a.disks = points
+	a.mu.Unlock()
 	ended := a.history.Add(sample)
 	running := slices.Sorted(maps.Keys(a.worker.Processes()))
 	a.reviewShortages(ctx, r, review{at: now, disks: disks, tasks: running}, ended, started)

@@ -21,6 +21,9 @@ func (a *Agent) reportUsage(ctx context.Context, q *api.UsageQuery) (*api.NodeUs
 	u.Services = totals.GetServices()
 	u.InFlight = totals.GetInFlight()
 	u.RuntimeCalls = a.worker.RuntimeCalls()
+	a.mu.Lock()
+	u.Disks = a.disks
+	a.mu.Unlock()
 	usage.Filter(u, q)
 	spaces := a.space.Tasks()
 	for _, t := range u.Tasks {

@@ -4810,7 +4810,9 @@ type NodeUsage struct {
 	RuntimeCalls []*RuntimeCalls        `protobuf:"bytes,11,rep,name=runtime_calls,json=runtimeCalls,proto3" json:"runtime_calls,omitempty"`
 	InFlight     uint32                 `protobuf:"varint,12,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"` // connections and requests that the node forwards now
 	// Only if the history of a stack or a service was requested, as it is large. Older agents have none.
-	Traffic       *TrafficHistory `protobuf:"bytes,13,opt,name=traffic,proto3" json:"traffic,omitempty"`
+	Traffic *TrafficHistory `protobuf:"bytes,13,opt,name=traffic,proto3" json:"traffic,omitempty"`
+	// Every disk that orch or a task writes to, at most 15 s ago, with its bytes and inodes but without its consumers.
+	Disks         []*DiskPoint `protobuf:"bytes,14,rep,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4932,6 +4934,13 @@ func (x *NodeUsage) GetInFlight() uint32 {
 func (x *NodeUsage) GetTraffic() *TrafficHistory {
 	if x != nil {
 		return x.Traffic
+	}
+	return nil
+}
+
+func (x *NodeUsage) GetDisks() []*DiskPoint {
+	if x != nil {
+		return x.Disks
 	}
 	return nil
 }
@@ -6736,7 +6745,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\brequests\x18\x02 \x01(\rB\x04\x88\xb5\x18\vR\brequests\x12 \n" +
 	"\bfailures\x18\x03 \x01(\rB\x04\x88\xb5\x18\vR\bfailures\x12'\n" +
 	"\ffirst_bucket\x18\x04 \x01(\rB\x04\x88\xb5\x18\vR\vfirstBucket\x12\x1e\n" +
-	"\alatency\x18\x05 \x03(\rB\x04\x88\xb5\x18\vR\alatency\"\xa4\x04\n" +
+	"\alatency\x18\x05 \x03(\rB\x04\x88\xb5\x18\vR\alatency\"\xd4\x04\n" +
 	"\tNodeUsage\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1f\n" +
 	"\vcpu_seconds\x18\x02 \x01(\x01R\n" +
@@ -6756,7 +6765,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"R\fruntimeCalls\x12!\n" +
 	"\tin_flight\x18\f \x01(\rB\x04\x88\xb5\x18\n" +
 	"R\binFlight\x127\n" +
-	"\atraffic\x18\r \x01(\v2\x17.orch.v1.TrafficHistoryB\x04\x88\xb5\x18\vR\atraffic\"\x84\x03\n" +
+	"\atraffic\x18\r \x01(\v2\x17.orch.v1.TrafficHistoryB\x04\x88\xb5\x18\vR\atraffic\x12.\n" +
+	"\x05disks\x18\x0e \x03(\v2\x12.orch.v1.DiskPointB\x04\x88\xb5\x18\x0eR\x05disks\"\x84\x03\n" +
 	"\tTaskUsage\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1f\n" +
 	"\vcpu_seconds\x18\x02 \x01(\x01R\n" +
@@ -7007,6 +7017,7 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*BackupRepository)(nil),      // 118: orch.v1.BackupRepository
 	(*RegistryCredential)(nil),    // 119: orch.v1.RegistryCredential
 	(*HealthCheck)(nil),           // 120: orch.v1.HealthCheck
+	(*DiskPoint)(nil),             // 121: orch.v1.DiskPoint
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
@@ -7147,26 +7158,27 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	43,  // 135: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
 	52,  // 136: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
 	44,  // 137: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	50,  // 138: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	43,  // 139: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	49,  // 140: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
-	88,  // 141: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	83,  // 142: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	88,  // 143: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	61,  // 144: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	88,  // 145: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	88,  // 146: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	64,  // 147: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	88,  // 148: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 149: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	63,  // 150: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 151: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	65,  // 152: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	151, // [151:153] is the sub-list for method output_type
-	149, // [149:151] is the sub-list for method input_type
-	149, // [149:149] is the sub-list for extension type_name
-	149, // [149:149] is the sub-list for extension extendee
-	0,   // [0:149] is the sub-list for field type_name
+	121, // 138: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
+	50,  // 139: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	43,  // 140: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	49,  // 141: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
+	88,  // 142: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	83,  // 143: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	88,  // 144: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	61,  // 145: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	88,  // 146: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	88,  // 147: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	64,  // 148: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	88,  // 149: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 150: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	63,  // 151: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 152: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	65,  // 153: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	152, // [152:154] is the sub-list for method output_type
+	150, // [150:152] is the sub-list for method input_type
+	150, // [150:150] is the sub-list for extension type_name
+	150, // [150:150] is the sub-list for extension extendee
+	0,   // [0:150] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }

@@ -294,7 +294,7 @@ type DiskPoint struct {
 	Used     uint64                 `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"` // bytes
 	UsedPeak uint64                 `protobuf:"varint,3,opt,name=used_peak,json=usedPeak,proto3" json:"used_peak,omitempty"`
 	Total    uint64                 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"` // without what is reserved for root
-	// The other fields are only in a node's files, for its forecasts.
+	// A NodeHistory lacks the other fields, which a node keeps for its forecasts.
 	InodesUsed    uint64      `protobuf:"varint,5,opt,name=inodes_used,json=inodesUsed,proto3" json:"inodes_used,omitempty"`
 	InodesTotal   uint64      `protobuf:"varint,6,opt,name=inodes_total,json=inodesTotal,proto3" json:"inodes_total,omitempty"`    // 0: it has no fixed number
 	UnusedImages  uint64      `protobuf:"varint,7,opt,name=unused_images,json=unusedImages,proto3" json:"unused_images,omitempty"` // at most this many bytes are images that orch removes by itself

@@ -57,6 +57,19 @@ func TestFullPool(t *testing.T) {
 	}
 }
 
+// pg_isready passes a server that can't read its own files, so the check has to say that.
+func TestCheckReportsRefusedSessions(t *testing.T) {
+	s := newSandbox(t)
+	said := s.must(fmt.Sprintf("export PGPORT=%d POSTGRES_DB=postgres", e2e.FreePort(t)) + `
+		create_server "listen_addresses = '127.0.0.1'"
+		sh $scripts/check.sh shop/db
+		chmod 0 "$PGDATA/global/pg_filenode.map"
+		pg_isready -q
+		sh $scripts/check.sh shop/db
+		chmod 600 "$PGDATA/global/pg_filenode.map"`)
+	require.Regexp(t, "^orch-warning: PostgreSQL refuses new connections: .*Permission denied\nread its log", said)
+}
+
 // A leak may take every connection that becomes free, also between two databases of a dump.
 func TestDumpDespiteLeak(t *testing.T) {
 	testneed.That(t, "Debian's python3-psycopg2", exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run())

@@ -30,6 +30,16 @@ type Node struct {
 	Disk        uint64  `json:"disk_bytes"`
 	DiskTotal   uint64  `json:"disk_total_bytes"`
 	Tasks       int     `json:"tasks"`
+	Disks       []Disk  `json:"disks,omitempty"`
+}
+
+// Disk is a file system that orch or a task writes to. The disk of Node's own fields is that of orch's data folder.
+type Disk struct {
+	Path        string `json:"path"`
+	Used        uint64 `json:"used_bytes"`
+	Total       uint64 `json:"total_bytes"`
+	InodesUsed  uint64 `json:"used_inodes"`
+	InodesTotal uint64 `json:"total_inodes"` // 0: it has no fixed number
 }
 
 // Service is what the tasks of a service use, and its requests.
@@ -130,8 +140,12 @@ func (l *Load) addTraffic(byID map[string]*Service, last, now []*api.ServiceTraf
 
 func nodeBetween(name string, last, now *api.NodeUsage, seconds float64) *Node {
 	cpu := 100 * rise(last.CpuSeconds, now.CpuSeconds) / seconds / float64(max(now.Cpus, 1))
+	var disks []Disk
+	for _, d := range now.Disks {
+		disks = append(disks, Disk{d.Path, d.Used, d.Total, d.InodesUsed, d.InodesTotal})
+	}
 	return &Node{
-		Node: name, CPUs: now.Cpus,
+		Node: name, CPUs: now.Cpus, Disks: disks,
 		CPU:    min(100, cpu), // the kernel's counters are a bit late or early
 		Memory: now.MemoryUsed, MemoryTotal: now.MemoryTotal,
 		Disk: now.DiskUsed, DiskTotal: now.DiskTotal, Tasks: len(now.Tasks),

@@ -38,10 +38,11 @@ figures include its sidecars; a task on the host's network has no RECV/S or
 SENT/S. REQUESTS/S counts requests through published ports and routes, or
 connections for TCP ports.
 
-Sorting by disk adds three columns. LAYER is the size of what a task has written
-outside its mounts, LOG of its output, and VOLUMES of the volumes and host
-folders that it may write to. These appear within a minute of its start. They
-may be minutes old, or hours if a task has millions of files.`,
+A node's DISK is that of orch's data folder. Sorting by disk lists all disks
+that tasks write to instead, and adds three columns. LAYER is the size of what a
+task has written outside its mounts, LOG of its output, and VOLUMES of the
+volumes and host folders that it may write to. These appear within a minute of
+its start. They may be minutes old, or hours if a task has millions of files.`,
 		Example: `  orch top
   orch top shop --sort memory
   orch top --sort disk --once

@@ -35,7 +35,7 @@ func sortLoad(l *load.Load, order string) {
 	}
 	service := func(x *load.Service) float64 { return key(x.CPU, x.Memory, x.Requests, 0) }
 	// Only services count requests, so the other tables fall back to their CPU usage.
-	node := func(x *load.Node) float64 { return key(x.CPU, x.Memory, x.CPU, x.Disk) }
+	node := func(x *load.Node) float64 { return key(x.CPU, x.Memory, x.CPU, 0) }
 	task := func(x *load.Task) float64 { return key(x.CPU, x.Memory, x.CPU, x.Space()) }
 	slices.SortFunc(l.Nodes, func(a, b *load.Node) int {
 		return cmp.Or(cmp.Compare(node(b), node(a)), cli.CompareIDs(a.Node, b.Node))
@@ -60,6 +60,9 @@ func loadText(l *load.Load, room int, more topColumns) string {
 		}
 	}
 	tables := [][][]string{nodeRows(l), serviceRows(l), taskRows(l, more)}
+	if more.disk {
+		tables = [][][]string{diskRows(l), taskRows(l, more)}
+	}
 	hasOnlyHeader := func(t [][]string) bool { return len(t) == 1 }
 	tables = slices.DeleteFunc(tables, hasOnlyHeader)
 	longest := math.MaxInt
@@ -99,6 +102,36 @@ func nodeRows(l *load.Load) [][]string {
 	return nodes
 }
 
+// diskRows returns the disks of all nodes, the fullest first.
+func diskRows(l *load.Load) [][]string {
+	type nodeDisk struct {
+		node string
+		load.Disk
+	}
+	var all []nodeDisk
+	for _, n := range l.Nodes {
+		if len(n.Disks) == 0 { // its agent is older, or has just started
+			all = append(all, nodeDisk{n.Node, load.Disk{Path: "(data folder)", Used: n.Disk, Total: n.DiskTotal}})
+		}
+		for _, d := range n.Disks {
+			all = append(all, nodeDisk{n.Node, d})
+		}
+	}
+	use := func(d nodeDisk) float64 { return float64(d.Used) / float64(max(d.Total, 1)) }
+	slices.SortStableFunc(all, func(a, b nodeDisk) int { return cmp.Compare(use(b), use(a)) })
+	rows := [][]string{{"NODE", "DISK", "USED", "SIZE", "USED %", "INODES %"}}
+	for _, d := range all {
+		inodes := "-"
+		if d.InodesTotal > 0 {
+			inodes = share(d.InodesUsed, d.InodesTotal)
+		}
+		rows = append(rows, []string{
+			d.node, d.Path, bytesize.Short(d.Used), bytesize.Short(d.Total), share(d.Used, d.Total), inodes,
+		})
+	}
+	return rows
+}
+
 func serviceRows(l *load.Load) [][]string {
 	services := [][]string{{"SERVICE", "CPU %", "MEM", "REQUESTS/S", "ERRORS %", "P99"}}
 	for _, s := range l.Services {
@@ -111,7 +144,7 @@ func serviceRows(l *load.Load) [][]string {
 	return services
 }
 
-// topColumns are the optional columns of tasks. Scripts may read the last one, so the default gets no new ones.
+// topColumns are the optional parts of the tables. Scripts may read the last column, so the default gets no new ones.
 type topColumns struct{ wide, disk bool }
 
 func columnsOf(order string, wide bool) topColumns {

@@ -37,12 +37,12 @@ n1    50.0   2     3.0G  38     1.0G  1       1
 SERVICE   CPU %  MEM  REQUESTS/S  ERRORS %  P99
 shop/web  50.0   64M  100         10.0      2.7ms
 
-TASK          NODE  CPU %  MEM  RECV/S  SENT/S  READ/S  WRITE/S  PROCESSES  LAYER  LOG  VOLUMES
-shop/web.1#1  n1    50.0   64M  2.0K    2.9M    0B      4.9K     3          -      20M  2.0G
+TASK          NODE  CPU %  MEM  RECV/S  SENT/S  READ/S  WRITE/S  PROCESSES
+shop/web.1#1  n1    50.0   64M  2.0K    2.9M    0B      4.9K     3
 `
 
 func TestTop(t *testing.T) {
-	if got := loadText(load.Between(sample(100), sample(102)), 0, columnsOf("disk", true)); got != table {
+	if got := loadText(load.Between(sample(100), sample(102)), 0, columnsOf("cpu", true)); got != table {
 		t.Errorf("got:\n%s", got)
 	}
 	// The first request, the first sample of a task, and counters that started again at 0.
@@ -50,11 +50,11 @@ func TestTop(t *testing.T) {
 	before.Nodes["n1"].Tasks, before.Nodes["n1"].Services = nil, nil
 	after := sample(2)
 	after.Nodes["n1"].Time, after.Nodes["n1"].CpuSeconds = timestamppb.New(time.Unix(102, 0)), 102
-	if got := loadText(load.Between(before, after), 0, columnsOf("disk", true)); got != table {
+	if got := loadText(load.Between(before, after), 0, columnsOf("cpu", true)); got != table {
 		t.Errorf("after their start:\n%s", got)
 	}
 	before = sample(100)
-	if got := loadText(load.Between(before, after), 0, columnsOf("disk", true)); got != table {
+	if got := loadText(load.Between(before, after), 0, columnsOf("cpu", true)); got != table {
 		t.Errorf("after a restart:\n%s", got)
 	}
 	after.Silent = map[string]string{"n2": "it is down"}
@@ -62,6 +62,24 @@ func TestTop(t *testing.T) {
 	const silent = "Node n1 is not shown yet: it has answered only once so far\n" +
 		"Node n2 is not responding: it is down\n"
 	if got := loadText(load.Between(before, after), 0, topColumns{}); got != silent {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestTopByDisk(t *testing.T) {
+	now := sample(102)
+	now.Nodes["n1"].Disks = []*api.DiskPoint{
+		{Path: "/", Used: 1 << 30, Total: 100 << 30},
+		{Path: "/var/lib/docker", Used: 9 << 30, Total: 10 << 30, InodesUsed: 5, InodesTotal: 100},
+	}
+	const want = `NODE  DISK             USED  SIZE  USED %  INODES %
+n1    /var/lib/docker  9.0G  10G   90      5
+n1    /                1.0G  100G  1       -
+
+TASK          NODE  CPU %  MEM  RECV/S  SENT/S  READ/S  WRITE/S  LAYER  LOG  VOLUMES
+shop/web.1#1  n1    50.0   64M  2.0K    2.9M    0B      4.9K     -      20M  2.0G
+`
+	if got := loadText(load.Between(sample(100), now), 0, columnsOf("disk", false)); got != want {
 		t.Errorf("got:\n%s", got)
 	}
 }

@@ -27,19 +27,30 @@ func (ev *Evidence) diskShortage(n *api.Node, s *api.Shortage) Finding {
 
 // diskAdvice says how to make room on a disk, depending on what takes it up.
 func (ev *Evidence) diskAdvice(s *api.Shortage) string {
-	du := "du -xh -d 2"
+	if c := culpritOf(s); c != nil {
+		return ev.consumerAdvice(s, c)
+	}
+	advice := searchAdvice(s, s.Path)
+	if s.HasImages {
+		advice += "; `orch image prune` removes unused images"
+	}
+	if len(s.Consumers) > 0 { // it is only a small part, but may be the one that has filled the last of the room
+		advice += "; as for " + consumerName(s.Consumers[0]) + ", " + ev.consumerAdvice(s, s.Consumers[0])
+	}
+	return advice
+}
+
+// searchAdvice says how to find what takes up a folder of a host.
+func searchAdvice(s *api.Shortage, folder string) string {
+	du := "du -xh -d 2 "
 	if s.Resource == api.ResourceInodes {
-		du = "du -x --inodes -d 2"
+		du = "du -x --inodes -d 2 "
 	}
-	c := culpritOf(s)
-	if c == nil {
-		advice := "on its host, `" + du + " " + shellwords.Quote(s.Path) + "` shows what takes it up; " +
-			"delete that, or enlarge the disk"
-		if s.HasImages {
-			advice += "; `orch image prune` removes unused images"
-		}
-		return advice
-	}
+	return "on its host, `" + du + shellwords.Quote(folder) + "` shows what takes it up; " +
+		"delete that, or enlarge the disk"
+}
+
+func (ev *Evidence) consumerAdvice(s *api.Shortage, c *api.Consumer) string {
 	isContainer := ev.serviceOf(subject(KindService, c.Service)).GetRuntime() == api.RuntimeDocker
 	switch {
 	case c.TaskEnded && isContainer:
@@ -55,8 +66,7 @@ func (ev *Evidence) diskAdvice(s *api.Shortage) string {
 		return "`orch logs " + shellwords.Quote(c.Name) + " --tail 20` shows what it writes; " +
 			"a lower `max-size` in its option `log` limits that"
 	case isHostFolder(c):
-		return "on its host, `" + du + " " + shellwords.Quote(c.Name) + "` shows what takes it up; " +
-			"delete that, or enlarge the disk"
+		return searchAdvice(s, c.Name)
 	default:
 		return "delete data in the volume, enlarge the disk, or move it to a node with more room with " +
 			"`orch volume move " + c.Name + " NODE`"

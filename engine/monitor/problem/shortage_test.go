@@ -45,9 +45,10 @@ func TestShortages(t *testing.T) {
 		},
 		{
 			filling(grown(api.ConsumerLayer, "shop/web.1#3", gib/2)), CodeDiskFilling,
-			"has grown by 512 MiB and other things by 3.5 GiB", "`du -xh -d 2 /`",
+			"has grown by 512 MiB and other things by 3.5 GiB",
+			"images; as for the layer of task shop/web.1#3, the task writes outside its volumes",
 		},
-		{filling(nil), CodeDiskFilling, "grown by 4 GiB, of which no task has a large part", "`orch image prune`"},
+		{filling(nil), CodeDiskFilling, "grown by 4 GiB, of which no task has a large part", "`du -xh -d 2 /`"},
 		{
 			&api.Shortage{
 				Resource: api.ResourceDisk, Path: "/srv", Used: 99 * gib, Total: 100 * gib, NearlyFull: true,

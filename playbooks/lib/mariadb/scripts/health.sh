@@ -6,7 +6,9 @@ case $?:$said in
 0:*) ;;
 *'Too many connections'* | *max_user_connections*)
 	echo 'orch-warning: all of its connections are in use, so new clients are refused'
-	echo 'restart the application that holds them or make its pool smaller, or raise max_connections in settings'
+	# A rolling restart doesn't help, because the old tasks keep the connections that the new ones need.
+	echo 'its queries may be waiting for a lock; otherwise scale the application that holds them to 0 and back,' \
+		'make its pool smaller, or raise max_connections in settings'
 	exit 0
 	;;
 *)

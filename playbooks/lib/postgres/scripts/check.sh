@@ -25,14 +25,29 @@ query_warnings() {
 	wait $!
 } 2>/dev/null
 
+# warn_of_refusal warns if the server ends every session because of a fault of its own, although pg_isready says that
+# it accepts connections. One that is starting, stopping or slow is left to the readiness check, and an operator may
+# have locked this check out on purpose.
+warn_of_refusal() {
+	said=$(psql --no-password --no-psqlrc -d template1 -c '' 2>&1 | sed -n 's/.*FATAL: *//p' | sed -n 1p)
+	case $said in
+	'' | 'the database system is'* | *'too many'* | *'connection slots'* | *authentication* | *pg_hba* | *'role '* | \
+		*terminating* | *canceling*) ;;
+	*) warn "PostgreSQL refuses new connections: $said
+read its log, and check the owner and the permissions of its files, and the disk of its volume" ;;
+	esac
+}
+
 ! is_disk_full || warn "the disk of its volume is full, so PostgreSQL is about to refuse writes or to stop
 free some space on its node, or enlarge the disk"
 
 # Connections for replication can run SQL too, and have a limit of their own.
+has_connected=false
 for connection in dbname=postgres 'dbname=template1 replication=database' dbname=template1; do
-	warnings=$(query_warnings "$connection") && break
+	warnings=$(query_warnings "$connection") && has_connected=true && break
 done
 [ -z "$warnings" ] || warn "$warnings"
+$has_connected || warn_of_refusal
 
 [ ! -e /tmp/orch-setup-failed ] || warn "database $(cat /tmp/orch-setup-failed) may lack its owner or its extensions
 to see why, and to try again, run \`$exec sh /opt/orch/setup.sh\`"
