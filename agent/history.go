@@ -27,7 +27,7 @@ func (a *Agent) record(ctx context.Context, r *recording, u *api.NodeUsage) {
 	now := u.Time.AsTime()
 	change := a.lastHour.Add(u, a.totals(ctx))
 	started := a.worker.Started()
-	disks := a.space.Sample(tasksOf(started), time.Now())
+	disks := a.space.Sample(ctx, tasksOf(started))
 	sample := history.Sample{
 		Time: now, Seconds: change.Seconds, CPUs: change.CPUs, CPUsTotal: u.Cpus,
 		Memory: u.MemoryUsed, MemoryTotal: u.MemoryTotal, MemoryPressure: a.usage.MemoryPressure(),

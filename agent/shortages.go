@@ -65,8 +65,9 @@ func (a *Agent) reviewShortages(
 	a.mu.Lock()
 	reported := a.shortages
 	a.mu.Unlock()
-	// An agent that has just started hasn't found all tasks and their disks yet, and would end their shortages.
-	isSettling := len(reported) > 0 && time.Since(r.began) < settleTime
+	// An agent that has just started hasn't found all tasks and their disks yet, so it would end their shortages, or
+	// blame others for them.
+	isSettling := time.Since(r.began) < settleTime
 	if isSettling || !now.isDueAfter(r.lastReview, ended, len(reported) > 0) {
 		return
 	}
@@ -90,7 +91,7 @@ func (a *Agent) reviewShortages(
 }
 
 // settleTime is how long an agent may take to adopt its tasks and locate their disks.
-const settleTime = time.Minute
+const settleTime = 25 * time.Second
 
 // addHistory adds the history of the host and of some tasks' services. If that can't be read, it adds an empty one, so
 // that a full disk is still reported.

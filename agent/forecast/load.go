@@ -30,8 +30,9 @@ func (ev *Evidence) lackOfCPUs() *api.Shortage {
 	}
 	cpus := func(p *api.HostPoint) float64 { return float64(p.Cpus) * milli }
 	s.Total = uint64(ev.Recent[len(ev.Recent)-1].CpusTotal) * milli
-	s.Used = uint64(ev.lastHours(hoursPerDay).mean(cpus))
-	ev.addServices(s, hoursPerDay, hoursPerWeek, cpus,
+	day := ev.lastHours(hoursPerDay)
+	s.Used = uint64(day.mean(cpus))
+	ev.addServices(s, day, hoursPerWeek, cpus,
 		func(p *api.VersionPoint) float64 { return float64(p.Cpus) * milli })
 	return s
 }
@@ -56,12 +57,11 @@ func (ev *Evidence) addShortTime(s *api.Shortage, begin, stay int, isShort func(
 }
 
 // addServices names the services that use most of a resource, or whose use has grown most. It compares the means of
-// the last hours with those of as many hours that are `age` hours older.
+// a period with those of one that is `age` hours older.
 func (ev *Evidence) addServices(
-	s *api.Shortage, hours, age int, ofHost func(*api.HostPoint) float64, ofVersion func(*api.VersionPoint) float64,
+	s *api.Shortage, now period, age int, ofHost func(*api.HostPoint) float64, ofVersion func(*api.VersionPoint) float64,
 ) {
-	now := ev.lastHours(hours)
-	before := ev.hoursBefore(now.end-age, hours)
+	before := ev.hoursBefore(now.end-age, now.hours)
 	earlier := before.serviceMeans(ofVersion)
 	if len(before.host) > 0 {
 		s.ComparedTo = timestamppb.New(ev.startOfHour(before.end - 1))
@@ -78,6 +78,7 @@ func (ev *Evidence) addServices(
 
 // period is some hours of the history.
 type period struct {
+	hours    int
 	end      int                       // the step after the last
 	host     map[uint32]*api.HostPoint // by step
 	versions []*api.VersionHistory     // with the points of other hours, too
@@ -93,7 +94,7 @@ func (ev *Evidence) lastHours(hours int) period {
 }
 
 func (ev *Evidence) hoursBefore(end, hours int) period {
-	p := period{end: end, host: map[uint32]*api.HostPoint{}, versions: ev.Hourly.Versions}
+	p := period{hours: hours, end: end, host: map[uint32]*api.HostPoint{}, versions: ev.Hourly.Versions}
 	for _, point := range ev.Hourly.Host {
 		if step := int(point.Step); step < end && step >= end-hours {
 			p.host[point.Step] = point

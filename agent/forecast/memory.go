@@ -90,8 +90,26 @@ func (ev *Evidence) lackOfMemory(leaks []*api.Shortage) *api.Shortage {
 	if !t.exists() && s.ShortFor == nil {
 		return nil
 	}
-	const hoursOfAmount = 1
-	ev.addServices(s, hoursOfAmount, max(t.hours, hoursPerDay), memory,
+	hour := ev.lastHours(1)
+	if s.ShortFor != nil {
+		hour = ev.describeLastPressure(s) // whatever has caused it may have ended since
+	}
+	ev.addServices(s, hour, max(t.hours, hoursPerDay), memory,
 		func(p *api.VersionPoint) float64 { return float64(p.Memory) })
 	return s
+}
+
+// describeLastPressure sets the use during the last interval in which memory was short, and returns its hour.
+func (ev *Evidence) describeLastPressure(s *api.Shortage) period {
+	var last *api.HostPoint
+	for _, p := range ev.Recent {
+		if IsMemoryShort(p) {
+			last = p
+		}
+	}
+	s.Used = last.MemoryPeak
+	age := time.Duration(RecentSteps-1-int(last.Step)) * api.HistoryInterval
+	began := ev.Now.Truncate(api.HistoryInterval).Add(-age)
+	step := int(began.Sub(ev.startOfHour(0)) / time.Hour)
+	return ev.hoursBefore(step+1, 1)
 }

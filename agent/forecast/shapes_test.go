@@ -269,8 +269,10 @@ func TestLastingLoadIsReportedOnce(t *testing.T) {
 	}
 	random := testseed.Rand(t)
 	for resource, l := range map[string]load{
-		api.ResourceCPU:    {cpu: sum(flat(0.3), from(10, eachDay(0.68, 9, 17)))},
-		api.ResourceMemory: {memory: sum(flat(0.5), from(10, flat(0.45))), pressure: from(10, eachDay(0.3, 12, 12.5))},
+		api.ResourceCPU: {cpu: sum(flat(0.3), from(10, eachDay(0.68, 9, 17)))},
+		api.ResourceMemory: {
+			memory: sum(flat(0.2), from(10, eachDay(0.75, 12, 12.5))), pressure: from(10, eachDay(0.3, 12, 12.5)),
+		},
 	} {
 		all := simulate(l, random).alarms()
 		require.Len(t, all, 1, resource)
@@ -278,5 +280,6 @@ func TestLastingLoadIsReportedOnce(t *testing.T) {
 		require.InDelta(t, 10.55, all[0].began, 0.05)
 		require.Zero(t, all[0].ended)
 		require.Equal(t, service, all[0].Consumers[0].Service)
+		require.Greater(t, all[0].Used, all[0].Total/3, "it describes the time of the load")
 	}
 }

@@ -64,8 +64,8 @@ func simulate(l load, random *rand.Rand) *simulation {
 			if p != nil {
 				points = append(points, p)
 				task.TaskAnonymousPeak = max(task.TaskAnonymousPeak, at(l.anonymous, 0.1))
-				task.Memory = p.Memory - capacity/20
-				task.Cpus = p.Cpus * 0.9
+				task.Memory += (p.Memory - capacity/20) / intervalsInHour
+				task.Cpus += p.Cpus * 0.9 / intervalsInHour
 			}
 		}
 		s.hours = append(s.hours, meanOf(points))

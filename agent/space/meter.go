@@ -35,8 +35,9 @@ type Config struct {
 
 // Meter measures disks and tasks. It is safe for concurrent use.
 type Meter struct {
-	cfg Config
-	due wake.Signal // Run has work
+	cfg  Config
+	due  wake.Signal // Run has work
+	done wake.Signal // Run has done it
 
 	mu       sync.Mutex
 	tasks    map[string]*task.Task // by id, as in the last call of Sample
@@ -66,9 +67,34 @@ func (d Disk) OfTasks() (bytes, files uint64) {
 	return bytes, files
 }
 
-// Sample returns the disks of some tasks and sidecars, sorted by path, and has Run measure whatever is due. What is new
-// appears in a later call.
-func (m *Meter) Sample(tasks []*task.Task, now time.Time) []Disk {
+// sampleTimeout is how long Sample waits for measurements.
+const sampleTimeout = time.Second
+
+// Sample returns the disks of some tasks and sidecars, sorted by path. It has Run measure whatever is due, and briefly
+// waits for that, so that the growth of a disk and that of its consumers match. What takes longer appears in a later
+// call.
+func (m *Meter) Sample(ctx context.Context, tasks []*task.Task) []Disk {
+	disks, hasWork := m.survey(tasks, time.Now())
+	if !hasWork {
+		return disks
+	}
+	select {
+	case <-m.done.C(): // of an earlier pass that took too long
+	default:
+	}
+	m.due.Set()
+	select {
+	case <-m.done.C():
+	case <-time.After(sampleTimeout):
+	case <-ctx.Done():
+	}
+	disks, _ = m.survey(tasks, time.Now())
+	return disks
+}
+
+// survey returns the disks with the latest measurements, marks the places that are due, and reports whether Run has
+// anything to do.
+func (m *Meter) survey(tasks []*task.Task, now time.Time) (all []Disk, hasWork bool) {
 	places, mounts, isLocated := m.setTasks(tasks)
 	disks := map[string]*Disk{}
 	for point := range mounts {
@@ -79,7 +105,7 @@ func (m *Meter) Sample(tasks []*task.Task, now time.Time) []Disk {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	hasWork := !isLocated
+	hasWork = !isLocated
 	for _, p := range places {
 		if disk := disks[p.disk]; disk != nil {
 			p.addTo(disk)
@@ -87,14 +113,10 @@ func (m *Meter) Sample(tasks []*task.Task, now time.Time) []Disk {
 			hasWork = hasWork || p.isDue
 		}
 	}
-	if hasWork {
-		m.due.Set()
-	}
-	var all []Disk
 	for _, path := range slices.Sorted(maps.Keys(disks)) {
 		all = append(all, *disks[path])
 	}
-	return all
+	return all, hasWork
 }
 
 // setTasks replaces the tasks. It returns their places and disks, each once, and whether those of all are known.
@@ -162,6 +184,7 @@ func (m *Meter) Run(ctx context.Context) {
 	m.due.Each(ctx, func() {
 		m.locate(ctx)
 		m.measure(ctx)
+		m.done.Set()
 	})
 }
 

@@ -49,10 +49,11 @@ func newTask(id string) *task.Task {
 
 // settle does what Run would after a sample, and returns the next sample.
 func settle(t *testing.T, m *Meter, tasks ...*task.Task) []Disk {
-	m.Sample(tasks, time.Now())
+	m.survey(tasks, time.Now())
 	m.locate(t.Context())
 	m.measure(t.Context())
-	return m.Sample(tasks, time.Now())
+	disks, _ := m.survey(tasks, time.Now())
+	return disks
 }
 
 func TestTasksAreMeasured(t *testing.T) {

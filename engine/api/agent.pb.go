@@ -5184,8 +5184,8 @@ func (x *NetworkUsage) GetSent() uint64 {
 // the start of the node's proxy.
 type ServiceTraffic struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Service        string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // id
-	Version        string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Service        string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`    // id
+	Version        string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`    // empty for the requests that have failed because no task was ready
 	Requests       uint64                 `protobuf:"varint,3,opt,name=requests,proto3" json:"requests,omitempty"` // these fields are as in TrafficCount
 	Failures       uint64                 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"`
 	Latency        []uint64               `protobuf:"varint,5,rep,packed,name=latency,proto3" json:"latency,omitempty"`                               // may be shorter than there: the rest is 0

@@ -393,7 +393,7 @@ func (x *DiskPoint) GetConsumers() []*Consumer {
 type VersionHistory struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // id
-	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Version string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"` // as in ServiceTraffic
 	// Oldest first. In a step that has a HostPoint but no point here, the version had neither tasks nor requests.
 	Points        []*VersionPoint `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -70,7 +70,8 @@ func filterUsage(v state.View, query *api.UsageQuery, u *api.NodeUsage) {
 		return isExcluded(v.Task(t.TaskId).GetServiceId())
 	})
 	u.Services = slices.DeleteFunc(u.Services, func(t *api.ServiceTraffic) bool {
-		return isExcluded(t.Service) || v.Version(t.Service, t.Version) == nil
+		isOfPastVersion := t.Version != "" && v.Version(t.Service, t.Version) == nil
+		return isExcluded(t.Service) || isOfPastVersion
 	})
 	if h := u.Traffic; h != nil { // a version's history outlives the version
 		h.Versions = slices.DeleteFunc(h.Versions, func(t *api.VersionTraffic) bool { return isExcluded(t.Service) })

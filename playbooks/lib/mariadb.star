@@ -82,6 +82,9 @@ def mariadb(
     )
     check = _script("verify") + [database, check_query] + options
     data = volume(name + "-data", backup = backup and _dumps(backup, name, check, common))
+
+    # Engines up to 0.2.0 don't know this argument, and may still evaluate this library.
+    policy = {"refresh": refresh} if refresh else {}
     server = service(
         name,
         command = _script("start") + options,  # not an entrypoint, which `orch console` would keep
@@ -98,11 +101,10 @@ def mariadb(
         networks = networks,
         constraints = constraints,
         resources = resources,
-        refresh = refresh,
         at_most_one = True,
         drain = "0s",  # a pool never closes its connections, so waiting would only prolong the outage
         stop_grace = "1m",
-        **common
+        **(common | policy)
     )
     return struct(
         services = [server],

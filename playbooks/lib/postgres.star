@@ -153,12 +153,13 @@ def postgres(
         image = image,
         user = "postgres",
         constraints = constraints,
-        refresh = refresh,
         # Tasks keep running when a newer library changes the scripts; see engine/clusterapi/draft/scripts.go.
         configs = [config(name + "-scripts", dir = "postgres/scripts", path = _SCRIPTS, on_change = "file")],
         stop_signal = "SIGINT",
         drain = "0s",  # a pool never closes its connections, so waiting would only prolong the outage
     )
+    if refresh:  # engines up to 0.2.0 don't know the argument, and may still evaluate this library
+        common["refresh"] = refresh
     server = common | dict(
         env = {
             "PGDATA": folder + "/pgdata",  # the same place in the volume for all versions and for both layouts

@@ -49,6 +49,8 @@ func (b *backend) forward(ctx context.Context, a attempt, counted *account) (*ap
 		if err != nil {
 			if reason := cmp.Or(state.finalFailure, state.lastFailure); reason != nil {
 				counted.countClientFailure(reason)
+			} else {
+				b.countWithoutTask(ctx, state.heldAt)
 			}
 			return nil, err
 		}
@@ -87,10 +89,10 @@ func (b *backend) forward(ctx context.Context, a attempt, counted *account) (*ap
 
 // retryState is what a backend remembers between the attempts for one request or connection.
 type retryState struct {
-	tried     tries // nil until an attempt fails, which spares most requests an allocation
-	seenBy    int   // how many tasks may have seen the request
-	turn      turn
-	holdUntil time.Time // zero until the request is first held
+	tried             tries // nil until an attempt fails, which spares most requests an allocation
+	seenBy            int   // how many tasks may have seen the request
+	turn              turn
+	heldAt, holdUntil time.Time // zero until the request is first held
 
 	lastFailure *failure // of the latest attempt that has failed
 	// finalFailure, if set, is what the client gets once all targets were tried. Otherwise the request is held then.
@@ -126,7 +128,8 @@ func (b *backend) reserveTarget(ctx context.Context, a attempt, state *retryStat
 		return nil, state.finalFailure
 	}
 	if state.holdUntil.IsZero() {
-		state.holdUntil = time.Now().Add(b.holdFor(b.limits.Hold))
+		state.heldAt = time.Now()
+		state.holdUntil = state.heldAt.Add(b.holdFor(b.limits.Hold))
 	}
 	target, err := b.holdRequest(ctx, a, state)
 	if err != nil {

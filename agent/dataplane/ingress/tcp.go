@@ -169,7 +169,9 @@ func (c *tcpCall) connect(client netip.Addr) net.Conn {
 		if c.target == nil {
 			c.target = c.backend.pickOrWait(ctx, &c.retries)
 			if c.target == nil {
-				if c.retries.lastFailure != nil && c.ctx.Err() == nil {
+				if c.retries.lastFailure == nil {
+					c.backend.countWithoutTask(c.ctx, c.start)
+				} else if c.ctx.Err() == nil {
 					c.account.countClientFailure(c.retries.lastFailure)
 				}
 				return nil

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -44,6 +45,21 @@ func (c *counters) countClientFailure(key countKey, f *failure) {
 	if !f.wasReached() {
 		sum.unreached++
 	}
+}
+
+// countWithoutTask counts a request or connection that has been held since a time, and has found no task to try. It
+// belongs to no version, so it says nothing about a rollout. Without it, an outage would look like a quiet time.
+func (b *backend) countWithoutTask(ctx context.Context, heldAt time.Time) {
+	now := time.Now()
+	waited := now.Sub(heldAt)
+	hasLeftAtOnce := ctx.Err() != nil && waited < abandonedAfter
+	key := b.key(&api.Target{})
+	if b.counters == nil || key.service == "" || hasLeftAtOnce {
+		return
+	}
+	b.counters.mu.Lock()
+	defer b.counters.mu.Unlock()
+	b.counters.total(key).count(now, api.LatencyBucket(waited), waited, true)
 }
 
 // maxTotals is how many totals are kept. They take a thirtieth of the memory of a history, so there can be more.

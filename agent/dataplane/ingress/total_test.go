@@ -51,6 +51,19 @@ func TestAResponseThatIsCutOffFailsItsClient(t *testing.T) {
 	require.Equal(t, []uint64{1, 0}, []uint64{p.Totals()[0].Failed, p.Totals()[0].Served()})
 }
 
+func TestARequestThatFindsNoTaskFailsWithoutAVersion(t *testing.T) {
+	p, at := start(t), free(t)
+	p.Limits.Hold = time.Millisecond
+	route := onHTTP(at)
+	route.Service = "s/a"
+	dialable(t, p, route)
+	fetch(t, http.DefaultClient, "GET", "http://"+at, "")
+	all := p.Totals()
+	require.Len(t, all, 1)
+	require.Empty(t, all[0].Version)
+	require.Equal(t, []uint64{1, 1}, []uint64{all[0].Requests, all[0].Failures})
+}
+
 // fakeAttempt is an attempt whose results are given.
 type fakeAttempt func(*api.Target) (int, error)
 

@@ -45,7 +45,7 @@ func (m *Moment) Set(text string) error {
 			return nil
 		}
 	}
-	return errors.New("write how long ago, such as 10m, or a time, such as 15:04 or 2006-01-02T15:04:05, " +
+	return errors.New("write how long ago, such as 10m or 7d, or a time, such as 15:04 or 2006-01-02T15:04:05, " +
 		"which may end with UTC or an offset like +01:00")
 }
 

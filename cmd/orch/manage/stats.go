@@ -75,7 +75,7 @@ are named. An operator who is limited to stacks only sees the services of those.
 		}
 		return showHistory(cmd, request, output)
 	}
-	cmd.Flags().Var(&since, "since", "show the history since this `time`: 7d ago, 15:04 or 2006-01-02")
+	cmd.Flags().Var(&since, "since", "show the history since this `time`, such as 7d, 15:04 or 2006-01-02")
 	cmd.Flags().StringVar(&node, "node", "", "show the history of the host with this `name` (default range: 24h)")
 	cli.OutputFlag(cmd, &output)
 	return cmd

@@ -76,6 +76,8 @@ func showHistory(cmd *cobra.Command, request *api.GetHistoryRequest, output stri
 func printHistory(cmd *cobra.Command, request *api.GetHistoryRequest, r *api.GetHistoryResponse, output string) error {
 	var tables []*cli.Table
 	switch {
+	case !hasRecords(r) && len(r.Silent) > 0:
+		fmt.Fprintln(cmd.ErrOrStderr(), "No records were found on the nodes that have answered.")
 	case !hasRecords(r):
 		fmt.Fprintln(cmd.ErrOrStderr(), "No records were found for this time. Nodes add one every five minutes.")
 	case request.Service != "":

@@ -78,6 +78,9 @@ func (l memoryLimit) warning(svc *api.Service, h *api.ServiceHistory, report *ap
 	if h.Total.TaskAnonymousPeak > allowed {
 		peakOf = (*api.ServicePoint).GetTaskAnonymousPeak
 		detail = "That doesn't include cached files, so a task that needs as much again may be killed."
+		if withFiles := h.Total.TaskMemoryPeak; withFiles > h.Total.TaskAnonymousPeak {
+			detail += " With them, as in `orch stats`, the peak was " + bytesize.Format(withFiles) + "."
+		}
 	}
 	if l.hasUnknownShare {
 		detail += " The peak includes sidecars, so the service itself may need less."

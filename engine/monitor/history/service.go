@@ -46,17 +46,20 @@ func (s *serviceSums) add(h *api.VersionHistory, c coverage) {
 		if int(p.Step) >= steps || c.seconds[p.Step] == 0 {
 			continue // a faulty answer must not crash the engine
 		}
+		seconds := c.seconds[p.Step]
+		s.steps[p.Step].add(p, seconds)
+		s.steps[p.Step].isActive = true
+		s.total.add(p, seconds)
+		if h.Version == "" {
+			continue // these requests have found no task
+		}
 		version := s.versions[h.Version]
 		if version == nil {
 			version = &versionSum{version: h.Version, isActive: make([]bool, steps)}
 			s.versions[h.Version] = version
 		}
-		seconds := c.seconds[p.Step]
 		version.add(p, seconds)
 		version.isActive[p.Step] = true
-		s.steps[p.Step].add(p, seconds)
-		s.steps[p.Step].isActive = true
-		s.total.add(p, seconds)
 	}
 }
 

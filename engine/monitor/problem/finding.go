@@ -40,6 +40,8 @@ type Finding struct {
 	failedChecks int     // how many network checks of that kind have failed
 	signature    signature
 
+	disk string // the resource and the path of a shortage
+
 	firstCrash time.Time // of a service whose only task keeps crashing; otherwise zero
 
 	// These are for withPlannedRestarts.

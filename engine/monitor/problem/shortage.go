@@ -35,12 +35,14 @@ func (ev *Evidence) examineShortages(n *api.Node, add func(Finding)) {
 }
 
 func (ev *Evidence) memoryShortage(n *api.Node, s *api.Shortage) Finding {
-	problem := "its memory will run out " + ev.forecastText(s)
+	problem := "its memory will run out " + ev.forecastText(s) + "; " + useText(s)
 	if s.ShortFor != nil {
-		problem = "processes have had to wait for memory " + shortTimeText(s)
+		problem = "processes have had to wait for memory " + shortTimeText(s) + "; the last time, " +
+			amountText(s, s.Used) + " of " + amountText(s, s.Total) + " were in use"
 	}
-	problem += "; " + useText(s) + ev.consumersText(s)
-	advice := "`orch top --sort memory` shows what tasks use, and `ps aux --sort=-rss` on its host shows other programs"
+	problem += ev.consumersText(s)
+	advice := "`orch stats --since 24h` shows what services have used, and `ps aux --sort=-rss` on its host shows " +
+		"other programs"
 	if culprit := culpritOf(s); culprit != nil && s.ComparedTo != nil {
 		advice = leakAdvice(culprit.Service) + "; a `memory_limit` keeps it from harming other services"
 	} else if culprit != nil {
@@ -49,7 +51,8 @@ func (ev *Evidence) memoryShortage(n *api.Node, s *api.Shortage) Finding {
 	return shortageNote(subject(KindNode, n.Name), CodeMemoryShort, problem, advice)
 }
 
-const moreRoomAdvice = "enlarge the host, or spread the tasks over other nodes with `orch rebalance`"
+const moreRoomAdvice = "enlarge the host, or run some of its tasks elsewhere; `orch rebalance --dry-run` shows " +
+	"whether any would move"
 
 func leakAdvice(service string) string {
 	return "`orch stats " + service + " --since 7d` shows when that began; if it is a leak, " +
@@ -58,7 +61,7 @@ func leakAdvice(service string) string {
 
 func (ev *Evidence) cpuShortage(n *api.Node, s *api.Shortage) Finding {
 	problem := "its CPUs were at least 90% busy " + shortTimeText(s) + ev.consumersText(s)
-	advice := "`orch top` shows what tasks use, and `top` on its host shows other programs"
+	advice := "`orch stats --since 24h` shows what services have used, and `top` on its host shows other programs"
 	if culprit := culpritOf(s); culprit != nil {
 		advice = "`orch stats " + culprit.Service + " --since 7d` shows when that began; if the load is real, " +
 			moreRoomAdvice
@@ -148,8 +151,12 @@ func amountText(s *api.Shortage, amount uint64) string {
 func (ev *Evidence) consumersText(s *api.Shortage) string {
 	var parts []string
 	if s.ComparedTo == nil {
+		verb := " takes "
+		if s.ShortFor != nil {
+			verb = " took "
+		}
 		for _, c := range s.Consumers {
-			parts = append(parts, consumerName(c)+" takes "+amountText(s, c.Amount))
+			parts = append(parts, consumerName(c)+verb+amountText(s, c.Amount))
 		}
 		return strings.TrimSuffix("; "+prose.List(parts), "; ")
 	}

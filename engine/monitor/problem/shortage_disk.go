@@ -17,11 +17,18 @@ func (ev *Evidence) diskShortage(n *api.Node, s *api.Shortage) Finding {
 		isNearlyOut, willBeOut = " has nearly no inodes left for new files", " will have no inodes left for new files "
 	}
 	detail := useText(s) + ev.consumersText(s)
+	var f Finding
 	if s.NearlyFull {
-		return node.finding(CodeDiskFull, disk+isNearlyOut+", so writes may fail", ev.diskAdvice(s)).withDetail(detail)
+		f = node.finding(CodeDiskFull, disk+isNearlyOut+", so writes may fail: "+detail, ev.diskAdvice(s))
+	} else {
+		f = shortageNote(node, CodeDiskFilling, disk+willBeOut+ev.forecastText(s)+"; "+detail, ev.diskAdvice(s))
 	}
-	f := shortageNote(node, CodeDiskFilling, disk+willBeOut+ev.forecastText(s)+"; "+detail, ev.diskAdvice(s))
-	f.part = s.Resource + " " + s.Path
+	f.disk = s.Resource + " " + s.Path
+	// The root disk keeps the row that a node's only full disk had before nodes reported shortages, so that an upgrade
+	// doesn't end its alarm.
+	if s.Path != "/" || s.Resource != api.ResourceDisk {
+		f.part = f.disk
+	}
 	return f
 }
 

@@ -80,8 +80,8 @@ func TestShortages(t *testing.T) {
 				Resource: api.ResourceMemory, Used: 7 * gib, Total: 8 * gib, ShortFor: durationpb.New(20 * time.Minute),
 				Consumers: grown(api.ConsumerTasks, "", 2*gib),
 			},
-			CodeMemoryShort, "wait for memory during 20m of the last day; 87% of 8 GiB is in use; shop/web takes 4 GiB",
-			"`orch rebalance`",
+			CodeMemoryShort, "during 20m of the last day; the last time, 7 GiB of 8 GiB were in use; shop/web took 4 GiB",
+			"`orch rebalance --dry-run`",
 		},
 		{
 			&api.Shortage{Resource: api.ResourceCPU, Used: 3000, Total: 4000, ShortFor: durationpb.New(5 * time.Hour)},
@@ -103,7 +103,7 @@ func TestShortages(t *testing.T) {
 	}
 }
 
-// Webhooks hear of each filling disk once, however its figures change.
+// Webhooks hear of each filling disk once, however its figures change. If it does get full, its alarm doesn't end.
 func TestEachForecastIsRaisedOnce(t *testing.T) {
 	ev := healthy()
 	var watch Watch
@@ -114,6 +114,7 @@ func TestEachForecastIsRaisedOnce(t *testing.T) {
 		for _, s := range shortages {
 			s.Resource, s.Used, s.Total, s.GrowthPerDay = api.ResourceDisk, minute, 1000, minute
 			s.EndsAt = timestamppb.New(ev.Now.Add(span.Day))
+			s.NearlyFull = minute > 500
 		}
 		ev.Nodes[0].Facts.Shortages = shortages
 		for _, n := range ev.Nodes {
@@ -121,5 +122,10 @@ func TestEachForecastIsRaisedOnce(t *testing.T) {
 		}
 		rows = append(rows, watch.Next(ev.Examine(), rows, func() []*api.Event { return nil }, ev.Now)...)
 	}
-	require.Len(t, rows, 2)
+	var codes []Code
+	for _, row := range rows {
+		require.False(t, row.Ended)
+		codes = append(codes, Code(row.Code))
+	}
+	require.Equal(t, []Code{CodeDiskFilling, CodeDiskFilling, CodeDiskFull, CodeDiskFull}, codes)
 }

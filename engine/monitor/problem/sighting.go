@@ -36,6 +36,9 @@ func rowCode(code Code) Code {
 	if slices.Contains(outageCodes, code) {
 		return CodeServiceUnready
 	}
+	if code == CodeDiskFilling {
+		return CodeDiskFull // a forecast that comes true has got worse, and must not be announced as over
+	}
 	return code
 }
 

@@ -57,9 +57,7 @@ func (ev *Evidence) occurrenceOf(f Finding) string {
 	case CodePortClosed, CodeRuntimeUnusable:
 		return f.Group // it lacks the details, such as the id of the process that holds the port
 	case CodeDiskFull:
-		return cmp.Or(f.Group, f.Problem) // the disk, without its figures
-	case CodeDiskFilling:
-		return f.part
+		return cmp.Or(f.disk, f.Problem) // a shortage's text has figures
 	case CodeServiceConflict:
 		return f.Problem // a number in it is a port, or part of a name
 	case CodeTaskWarning, CodeServiceWarning, CodeEngineUnfit, CodeImageMissing, CodeAuthStopped, CodeInMaintenance,
