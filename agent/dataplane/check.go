@@ -42,14 +42,18 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 	}
 	found("", "clock", checkClock(q.Now.AsTime()), "within "+maxClockSkew.String()+" of the leader's")
 	connecting := p.connecting() // first, because a handshake may complete just after a probe has failed
+	var broken brokenPaths
+	if p.networks != nil {
+		broken = p.checkLinks(ctx, found)
+	}
 	var work sync.WaitGroup
 	var refused []string
-	work.Go(func() { refused = p.checkProxy(ctx, found) })
+	work.Go(func() { refused = p.checkProxy(ctx, broken, found) })
 	if p.networks == nil {
 		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.networksErr), "")
 	} else {
-		work.Go(func() { p.checkTasks(ctx, found) })
-		work.Go(func() { p.checkOutside(ctx, found) })
+		work.Go(func() { p.checkTasks(ctx, broken, found) })
+		work.Go(func() { p.checkOutside(ctx, broken, found) })
 		for what, text := range p.networks.errors() {
 			found("", "networks", fmt.Errorf("%s: %s", what, text), "")
 		}
@@ -121,7 +125,7 @@ func (p *Plane) explainFailures(
 
 // checkProxy asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns
 // the ids of those that refuse this node, or that it refuses.
-func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string) {
+func (p *Plane) checkProxy(ctx context.Context, broken brokenPaths, found report) (refused []string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var ids []string
@@ -135,11 +139,12 @@ func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string)
 		found("", "ports", fmt.Errorf("the proxy process (orch-proxy) doesn't respond: %w", err), "")
 		return nil
 	}
-	p.checkPorts(found)
-	if p.networks != nil {
+	p.checkPorts(ctx, found)
+	if p.networks != nil && !broken.hasBridgeFault() {
 		var err error
 		if seen.NamesError != "" {
-			err = silence{seen.NamesError, "another program may use the port, or a firewall may block it"}
+			err = silence{seen.NamesError, unknownCause + "see whether another program has the port with " +
+				"`ss -lnup`, and look for rules that block it in `nft list ruleset` and `iptables-save`"}
 		}
 		found("", "names", err, fmt.Sprintf("answering on %d networks", seen.Networks))
 	}
@@ -160,16 +165,17 @@ func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string)
 }
 
 // checkPorts reports the published ports that don't work, and the tasks that can't see their clients' addresses.
-func (p *Plane) checkPorts(found report) {
+func (p *Plane) checkPorts(ctx context.Context, found report) {
 	closed := p.proxy.ClosedPorts()
 	for _, port := range closed {
 		found("", "ports", fmt.Errorf("%s is closed: %s: stop the program that uses the port, or publish another",
 			api.PortText(port), port.Why), "")
 	}
+	isReached := p.checkDiversions(ctx, closed, found)
 	unrouted, err := p.Ports()
 	if err != nil {
 		found("", "ports", err, "")
-	} else if len(closed) == 0 {
+	} else if len(closed) == 0 && isReached {
 		found("", "ports", nil, "listening on all published ports")
 	}
 	for _, id := range unrouted {

@@ -9,13 +9,19 @@ import (
 	"orch/engine/api"
 )
 
-// silence is a failed check of the path to another node. Firewalls are its likely cause, unless orch knows another.
+// These begin the advice for a failure whose cause orch has no evidence for.
+const (
+	unknownCause  = "the cause is unknown: "
+	maybeFirewall = "the cause is unknown, but may be a firewall: "
+)
+
+// silence is a check that got no response. Its advice applies unless the circumstances explain it.
 type silence struct {
-	seen     string // what was observed
-	firewall string // what firewalls must allow
+	seen   string // what was observed
+	advice string // what to look at, or what firewalls must allow
 }
 
-func (s silence) Error() string { return s.seen + ": " + s.firewall }
+func (s silence) Error() string { return s.seen + ": " + s.advice }
 
 // oversize is a failed check in which small packets arrived and large ones didn't. A small MTU is its likely cause,
 // unless the path was coming up or going down between the probes.
@@ -29,7 +35,7 @@ func relaySilence(why, relay string) silence {
 	if strings.HasSuffix(why, syscall.ECONNREFUSED.Error()) { // mostly, nothing listens
 		return silence{why, "check that orch runs there; if it does, " + allow}
 	}
-	return silence{why, allow}
+	return silence{why, maybeFirewall + allow}
 }
 
 // circumstances are what a node knows about itself and a peer that may explain a silence.
@@ -66,7 +72,7 @@ func (c circumstances) explain(err error) string {
 	}
 	peer := c.peer
 	advertisesForeignAddress := len(peer.GetOwnAddresses()) > 0 && peer.Behind == ""
-	// The most certain cause comes first. Firewalls only get the blame if no case applies.
+	// The most certain cause comes first. Firewalls are only suspected if no case applies.
 	switch {
 	case c.refused:
 		return s.seen + ": the two nodes don't accept each other, as one was removed or its address is reused: " +
@@ -75,11 +81,11 @@ func (c circumstances) explain(err error) string {
 		return fmt.Sprintf("%s: this node's host no longer has the address %s: run `orch cluster advertise` there",
 			s.seen, c.self.Host)
 	case c.transient() != "" && !peer.GetSuspect():
-		return strings.TrimSuffix(err.Error(), s.firewall) + c.transient() // err may wrap s
+		return strings.TrimSuffix(err.Error(), s.advice) + c.transient() // err may wrap s
 	case advertisesForeignAddress:
 		return fmt.Sprintf("%s: it advertises %s, but its host has %s: if the address has changed, run "+
 			"`orch cluster advertise` there; if a router forwards it, %s",
-			s.seen, peer.Address, strings.Join(peer.OwnAddresses, ", "), s.firewall)
+			s.seen, peer.Address, strings.Join(peer.OwnAddresses, ", "), strings.TrimPrefix(s.advice, maybeFirewall))
 	case peer.GetSuspect():
 		return s.seen + ": it sends no heartbeats either: check that its host is up and connected, and that orch runs"
 	}

@@ -27,7 +27,7 @@ func (p *Plane) checkMesh(ctx context.Context, peer *api.EndpointNode, found rep
 	took, err := echo(ctx, peer.MeshAddress, smallestPacket)
 	if err != nil {
 		found(peer.Name, "mesh", silence{"no answer through the mesh from " + peer.MeshAddress,
-			fmt.Sprintf("%s (%s)", path.MeshHint, p.handshake(peer.MeshKey))}, "")
+			maybeFirewall + fmt.Sprintf("%s (%s)", path.MeshHint, p.handshake(peer.MeshKey))}, "")
 		return
 	}
 	found(peer.Name, "mesh", nil,
@@ -36,7 +36,7 @@ func (p *Plane) checkMesh(ctx context.Context, peer *api.EndpointNode, found rep
 	_, err = echo(ctx, peer.MeshAddress, size)
 	if err != nil {
 		err = oversize{fmt.Sprintf("small packets arrive, packets of %d bytes don't", size),
-			"a link on the path has a smaller MTU than the hosts' links; set that MTU on them before creating networks"}
+			mtuAdvice(largestPacket(peer.MeshAddress, size), meshOverhead)}
 	}
 	found(peer.Name, "packets", err, fmt.Sprintf("%d bytes arrive unfragmented", size))
 }

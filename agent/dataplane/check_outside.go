@@ -43,8 +43,9 @@ type attempt struct {
 var errOtherGateway = errors.New("the task has another gateway")
 
 // checkOutside tests whether tasks reach what lies beyond this node.
-func (p *Plane) checkOutside(ctx context.Context, found report) {
+func (p *Plane) checkOutside(ctx context.Context, broken brokenPaths, found report) {
 	probes := slices.DeleteFunc(p.Probes(), func(one endpoints.Probe) bool { return one.Network.Internal })
+	probes = slices.DeleteFunc(probes, broken.affects)
 	if !p.checkDockerNAT(ctx, probes, found) || len(probes) == 0 {
 		return
 	}

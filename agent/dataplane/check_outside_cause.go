@@ -14,11 +14,10 @@ type outsidePath struct {
 	bridge, exit string // the devices on which the task's packets arrive and leave
 	from, to     netip.Addr
 
-	isBridgeMissing, isBridgeDown bool
-	notForwarding                 string // one of the two devices, if it doesn't forward
-	isForwardingOff               bool   // net.ipv4.ip_forward is 0, too
-	isUnrouted                    bool   // the host routes its own packets to the address, but not the task's
-	drop                          firewall.Drop
+	notForwarding   string // one of the two devices, if it doesn't forward
+	isForwardingOff bool   // net.ipv4.ip_forward is 0, too
+	isUnrouted      bool   // the host routes its own packets to the address, but not the task's
+	drop            firewall.Drop
 
 	// These are only known after a connection has failed:
 	isDefaultExit  bool // the internet is reached through the same device
@@ -48,7 +47,7 @@ func (p outsidePath) explain(seen string) error {
 	}
 	// The remaining causes are guesses. As a silence, they give way to a recent restart of Docker or orch.
 	if len(p.droppingChains) > 0 {
-		return silence{seen, p.droppingChains[0].Error()}
+		return silence{seen, "the likely cause is that " + p.droppingChains[0].Error()}
 	}
 	unknown := "the cause is unknown, as forwarding is on and there is a route: "
 	if p.drop.Rule != "" {
@@ -74,14 +73,10 @@ func (p outsidePath) certainCause() string {
 		p.drop.Rule)
 }
 
-// brokenSetting is the part of certainCause that is about devices and routes.
+// brokenSetting is the part of certainCause that is about forwarding and routes.
 func (p outsidePath) brokenSetting() string {
 	const persist = "`, and check that no file in /etc/sysctl.d or /etc/sysctl.conf turns it off again"
 	switch {
-	case p.isBridgeMissing:
-		return "their bridge " + p.bridge + " has been deleted: restart Docker on this node"
-	case p.isBridgeDown:
-		return "their bridge is down: on this node, run `ip link set " + p.bridge + " up`"
 	case p.isForwardingOff:
 		return "IP forwarding is off: on this node, run `sysctl -w net.ipv4.ip_forward=1" + persist
 	case p.notForwarding != "": // with slashes, the name of a device may contain dots

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -102,11 +101,9 @@ func packetOf(from endpoints.Probe, exit string, to netip.Addr) firewall.Packet 
 func readPath(packet firewall.Packet, to netip.Addr) outsidePath {
 	path := outsidePath{bridge: packet.In, exit: packet.Out, from: packet.From, to: to}
 	bridge, err := netlink.LinkByName(packet.In)
-	_, path.isBridgeMissing = errors.AsType[netlink.LinkNotFoundError](err)
 	if err != nil {
-		return path
+		return path // checkLinks reports a missing bridge
 	}
-	path.isBridgeDown = bridge.Attrs().Flags&net.FlagUp == 0
 	// The kernel goes by the device on which a packet arrives, and replies arrive on the exit. Writing ip_forward sets
 	// the value of all devices, but each may have been changed since.
 	for _, device := range []string{packet.In, packet.Out} {
@@ -121,10 +118,7 @@ func readPath(packet firewall.Packet, to netip.Addr) outsidePath {
 	}
 	arrival := &netlink.RouteGetOptions{IifIndex: bridge.Attrs().Index, SrcAddr: packet.From.AsSlice()}
 	_, err = netlink.RouteGetWithOptions(to.AsSlice(), arrival)
-	// These are the errors of the routes blackhole, unreachable and prohibit, and that of a missing one.
-	for _, refusal := range []error{unix.EINVAL, unix.EHOSTUNREACH, unix.EACCES, unix.ENETUNREACH} {
-		path.isUnrouted = path.isUnrouted || errors.Is(err, refusal)
-	}
+	path.isUnrouted = isRefusedRoute(err) || errors.Is(err, unix.ENETUNREACH)
 	return path
 }
 

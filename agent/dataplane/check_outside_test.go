@@ -20,13 +20,11 @@ func TestWhyTasksDoNotReachTheOutside(t *testing.T) {
 	for want, p := range map[string]path{
 		"sysctl -w net.ipv4.ip_forward=1":       {notForwarding: "orb1", isForwardingOff: true, drop: private},
 		"net/ipv4/conf/eth0.7/forwarding=1":     {notForwarding: "eth0.7"},
-		"orb1 has been deleted":                 {isBridgeMissing: true},
-		"ip link set orb1 up":                   {isBridgeDown: true},
 		"doesn't route packets from 10.200.0.5": {isUnrouted: true},
 		"`-A FORWARD -j DROP` drops":            {drop: drop},
 		"FORWARD drops by default":              {drop: firewall.Drop{Rule: firewall.DropPolicy, IsCertain: true}},
 		"`-A FORWARD -j DROP`, which may apply": {drop: firewall.Drop{Rule: drop.Rule}},
-		"seen: chain forward":                   {droppingChains: []error{errors.New("chain forward")}},
+		"likely cause is that chain forward":    {droppingChains: []error{errors.New("chain forward")}},
 		"the cause is unknown":                  {},
 	} {
 		p.bridge = "orb1"

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 
 	"orch/agent/dataplane/dns"
 	"orch/agent/dataplane/endpoints"
+	"orch/agent/dataplane/firewall"
 	"orch/agent/dataplane/overlay"
 	"orch/agent/dataplane/sockets"
 	"orch/engine/api"
@@ -28,6 +31,8 @@ type probed struct {
 	sendErr       error               // why no frames could be sent
 	missedByLarge map[string][]string // the targets that frames of the network's MTU didn't reach
 	missedBySmall map[string][]string // those of them that small frames didn't reach either
+	largest       int                 // size of the largest frame that reaches the first target with a small MTU; 0: unknown
+	largestTo     string              // the node of that target
 }
 
 // probe resolves a name and sends frames to other nodes, both from the network namespace of a task.
@@ -45,10 +50,25 @@ func probe(ctx context.Context, p endpoints.Probe) probed {
 		if err == nil {
 			r.missedBySmall, err = send(r.missedByLarge, smallestPacket)
 		}
+		if err == nil {
+			r.measureLargest()
+		}
 		return err
 	})
 	work.Wait()
 	return r
+}
+
+// measureLargest finds the size of the frames that reach one of the nodes that only small ones have reached. It runs in
+// the task's namespace. Each measurement takes most of a second, so there is only one.
+func (r *probed) measureLargest() {
+	for _, node := range slices.Sorted(maps.Keys(r.missedByLarge)) {
+		if r.missedBySmall[node] == nil {
+			r.largest = largestPacket(r.missedByLarge[node][0], int(r.Network.Mtu))
+			r.largestTo = node
+			return
+		}
+	}
 }
 
 // resolve looks up the probe's name over UDP and TCP.
@@ -62,28 +82,64 @@ func resolve(ctx context.Context, p endpoints.Probe) error {
 	for _, transport := range []string{"udp4", "tcp4"} {
 		addresses, err := dns.Resolve(ctx, transport, gateway, p.Name)
 		if err != nil {
-			return silence{err.Error(), fmt.Sprintf("this node's firewall must admit UDP and TCP to %s:53 on %s",
+			return silence{err.Error(), unknownCause + fmt.Sprintf("on this node, see where the queries to %s end "+
+				"with `tcpdump -ni %s port 53`, and look for rules in `nft list ruleset` and `iptables-save`",
 				gateway, overlay.Bridge(p.Network.Vni))}
 		}
 		// A task that asks for its own service may get its own address; see preferSelf in package dns.
 		if !slices.Contains(addresses, p.Virtual) && !slices.Contains(addresses, p.Address) {
-			return fmt.Errorf("got %q instead of %s: stop any other DNS server that answers on %s",
-				addresses, p.Virtual, gateway)
+			return fmt.Errorf("got %q instead of %s: %ssee whether another DNS server answers on %s",
+				addresses, p.Virtual, unknownCause, gateway)
 		}
 	}
 	return nil
 }
 
 // checkTasks tests each network on the path that the traffic of tasks takes.
-func (p *Plane) checkTasks(ctx context.Context, found report) {
-	probes := p.Probes()
+func (p *Plane) checkTasks(ctx context.Context, broken brokenPaths, found report) {
+	probes := slices.DeleteFunc(p.Probes(), broken.affects)
 	results := make([]probed, len(probes))
 	var work sync.WaitGroup
 	for i, one := range probes {
 		work.Go(func() { results[i] = probe(ctx, one) })
 	}
 	work.Wait()
-	reportProbes(stillValid(results, p.Probes()), p.Nodes(), found)
+	results = stillValid(results, p.Probes())
+	p.explainDroppedQueries(ctx, results)
+	reportProbes(results, p.Nodes(), found)
+}
+
+// explainDroppedQueries replaces the error of each unanswered query that an iptables rule is certain to drop.
+func (p *Plane) explainDroppedQueries(ctx context.Context, results []probed) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	for i, r := range results {
+		s, isSilence := errors.AsType[silence](r.resolveErr)
+		if !isSilence {
+			continue
+		}
+		query := packetOf(r.Probe, "", netip.Addr{})
+		query.To, _ = netip.ParseAddr(api.Gateway(r.Network.Subnet)) // the engine has assigned the subnet
+		query.IsForHost = true
+		query.Port = api.DNSPort
+		if p.networks.firewall.RedirectsDNS() {
+			query.Port = api.SpareDNSPort
+		}
+		if drop := p.findDroppedQuery(ctx, query); drop.IsCertain {
+			results[i].resolveErr = fmt.Errorf("%s: the iptables rule `%s` drops its queries: delete it, or accept "+
+				"packets from orb+ before it", s.seen, drop.Rule)
+		}
+	}
+}
+
+// findDroppedQuery returns what drops a query over UDP, or else over TCP.
+func (p *Plane) findDroppedQuery(ctx context.Context, query firewall.Packet) firewall.Drop {
+	query.IsUDP = true
+	if drop := p.networks.admission.FindDrop(ctx, query); drop.IsCertain {
+		return drop
+	}
+	query.IsUDP = false
+	return p.networks.admission.FindDrop(ctx, query)
 }
 
 // stillValid removes what a change during the check may have caused: results of tasks that have ended, for names that
@@ -156,15 +212,28 @@ func (r probed) failure(peer *api.EndpointNode) error {
 		return nil
 	case r.missedBySmall[peer.Id] == nil:
 		return oversize{fmt.Sprintf("on %s, small frames reach %s, but frames of %d bytes don't", n.Id, to, n.Mtu),
-			"a link between the nodes has a smaller MTU; set that MTU on the hosts' links, then remove the stack " +
-				"and run it again"}
+			r.mtuAdvice(peer)}
 	}
 	seen := fmt.Sprintf("on %s, task %s gets no reply from %s", n.Id, r.Task, to)
 	bridge := overlay.Bridge(n.Vni)
+	// The fault may be on the other node, where only its own checks can see it.
+	advice := unknownCause + "first fix what `orch network check --from " + peer.Name + "` finds on that node; " +
+		"otherwise check that "
 	if n.Encrypted {
-		return silence{seen, fmt.Sprintf("the mesh must work, and both nodes' firewalls must admit UDP %d on orchw* "+
-			"and forward within %s", overlay.EncryptedPort, bridge)}
+		return silence{seen, advice + fmt.Sprintf("the mesh works, and that both nodes' firewalls admit UDP %d on "+
+			"orchw* and forward within %s", overlay.EncryptedPort, bridge)}
 	}
-	return silence{seen, fmt.Sprintf("allow UDP %d in both directions between this node and %s, and forwarding "+
-		"within %s", overlay.PlainPort, peer.Address, bridge)}
+	return silence{seen, advice + fmt.Sprintf("firewalls allow UDP %d in both directions between this node and %s, "+
+		"and forwarding within %s", overlay.PlainPort, peer.Address, bridge)}
+}
+
+func (r probed) mtuAdvice(peer *api.EndpointNode) string {
+	overhead := vxlanOverhead
+	if r.Network.Encrypted {
+		overhead += meshOverhead
+	}
+	if r.largestTo != peer.Id {
+		return mtuAdvice(0, overhead)
+	}
+	return mtuAdvice(r.largest, overhead)
 }

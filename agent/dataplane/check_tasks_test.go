@@ -37,7 +37,8 @@ func newNamespace(t *testing.T) (ns netns.NsHandle, path string) {
 	return ns, fmt.Sprintf("/proc/self/fd/%d", ns)
 }
 
-// The other side is only a kernel, as with a node of any version. Its link drops frames above 1300 bytes in silence.
+// The other side is only a kernel, as with a node of any version. Its link drops frames above 1300 bytes in silence,
+// apart from the four that a veth leaves for a VLAN tag.
 func TestFramesBetweenTasks(t *testing.T) {
 	_, here := newNamespace(t)
 	other, there := newNamespace(t)
@@ -66,8 +67,8 @@ func TestFramesBetweenTasks(t *testing.T) {
 		want    string
 	}{
 		"one of two replies": {1300, []string{"10.1.0.4", "10.1.0.3"}, "frames reach its tasks on s/a (1300 bytes)"},
-		"too large":          {1370, []string{"10.1.0.3"}, "reach 10.1.0.3, but frames of 1370 bytes don't"},
-		"no reply":           {1300, []string{"10.1.0.4"}, "no reply from 10.1.0.4: allow UDP 4750"},
+		"too large":          {1370, []string{"10.1.0.3"}, "1370 bytes don't: the largest that arrive have 130"},
+		"no reply":           {1300, []string{"10.1.0.4"}, "no reply from 10.1.0.4: the cause is unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -59,8 +59,10 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 	if !p.report(proxyErr) {
 		return false
 	}
+	listeners := listenersOf(want.published.Routes)
 	p.mu.Lock()
 	p.applied = want.epoch
+	p.listeners = listeners
 	p.mu.Unlock()
 	p.Ended() // the new count of connections also tells the engine the epoch
 	return complete

@@ -86,6 +86,7 @@ type Controller struct {
 	paths       map[string]taskPath // of transparent targets, by task; only Run changes it
 	portsFailed error               // see Ports
 	withheld    []*api.ClosedPort
+	listeners   []Listener
 
 	// Only Run uses these:
 	logged     string // why the newest table isn't in effect

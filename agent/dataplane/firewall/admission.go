@@ -27,6 +27,8 @@ type Admission struct {
 
 	stale wake.Signal // another program may have removed rules
 
+	natListings sync.Map // the natListing that ReadNAT has read last, by backend
+
 	mu     sync.Mutex   // never held while waiting for a firewall
 	want   *api.Inbound // nil before the first Admit: the rules of the previous agent process stay
 	failed error        // of the last attempt

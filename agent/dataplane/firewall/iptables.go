@@ -16,8 +16,8 @@ import (
 type backend struct {
 	program string
 	label   string // in the output of `iptables --version`
-	// revision returns a value that changes with the backend's rules, or "" if it has no filter table.
-	revision func() (string, error)
+	// revision returns a value that changes with the backend's rules, or "" if it lacks the table.
+	revision func(table string) (string, error)
 }
 
 var (
@@ -50,7 +50,7 @@ func (t *iptables) sync(want []chain) error {
 }
 
 func (t *iptables) syncBackend(ctx context.Context, b backend, want []chain) error {
-	revision, err := b.revision()
+	revision, err := b.revision("filter")
 	if err != nil {
 		return err
 	}

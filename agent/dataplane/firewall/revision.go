@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nftRevision returns the generation of the nftables ruleset, which each change raises, or "" if iptables-nft has no
-// filter table.
-func nftRevision() (string, error) {
+// nftRevision returns the generation of the nftables ruleset, which each change raises, or "" if iptables-nft lacks
+// the table.
+func nftRevision(table string) (string, error) {
 	c, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if errors.Is(err, unix.EPROTONOSUPPORT) {
 		return "", nil
@@ -36,7 +36,7 @@ func nftRevision() (string, error) {
 		return "", err
 	}
 	tables, err := new(nftables.Conn).ListTablesOfFamily(nftables.TableFamilyIPv4)
-	if err != nil || !slices.ContainsFunc(tables, func(t *nftables.Table) bool { return t.Name == "filter" }) {
+	if err != nil || !slices.ContainsFunc(tables, func(t *nftables.Table) bool { return t.Name == table }) {
 		return "", err
 	}
 	for _, reply := range replies {
@@ -59,10 +59,10 @@ func hasLegacyTable(name string) bool {
 	return slices.Contains(strings.Fields(string(tables)), name)
 }
 
-// legacyRevision returns the number, size and offsets of the rules in the filter table of iptables-legacy, which has
+// legacyRevision returns the number, size and offsets of the rules in a table of iptables-legacy, which has
 // no generation, or "" if there is no such table.
-func legacyRevision() (string, error) {
-	if !hasLegacyTable("filter") {
+func legacyRevision(table string) (string, error) {
+	if !hasLegacyTable(table) {
 		return "", nil
 	}
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
@@ -75,7 +75,7 @@ func legacyRevision() (string, error) {
 		name   [32]byte
 		layout [13]uint32
 	}
-	copy(info.name[:], "filter")
+	copy(info.name[:], table)
 	size := uint32(unsafe.Sizeof(info))
 	_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_IP, getInfo,
 		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)

@@ -7,11 +7,15 @@ import (
 	"strings"
 )
 
-// Packet is the first packet of a TCP connection that a task opens to another host.
+// Packet is the first packet of a connection, by default one over TCP that a task opens to another host.
 type Packet struct {
 	In, Out string // the devices on which it arrives and leaves; "": unknown
 	From    netip.Addr
 	To      netip.Addr // zero: anywhere outside
+
+	IsForHost bool // To is an address of this host
+	IsUDP     bool
+	Port      uint32 // the destination; 0: unknown
 }
 
 // Drop is a rule or a policy of iptables that may drop a packet. The zero value means that none does.
@@ -26,10 +30,10 @@ type Drop struct {
 // DropPolicy is the Rule of a Drop if no rule decides about the packet.
 const DropPolicy = "-P FORWARD DROP"
 
-// FindDrop returns what in the chain FORWARD drops a packet. It runs iptables.
+// FindDrop returns what drops a packet in the chain FORWARD, or in INPUT if it is for this host. It runs iptables.
 func (a *Admission) FindDrop(ctx context.Context, p Packet) (found Drop) {
 	for _, b := range backends {
-		if revision, _ := b.revision(); revision == "" {
+		if revision, _ := b.revision("filter"); revision == "" {
 			continue // it isn't in use, and listing its rules would create its table
 		}
 		program := b.find(ctx)
@@ -60,27 +64,37 @@ func (a *Admission) WasDropping(p Packet) bool {
 	})
 }
 
-// tracer follows a packet through the chains of the filter table.
+// tracer follows a packet through the chains of a table.
 type tracer struct {
 	packet        Packet
 	chains        map[string][]string // their rules
+	stoppers      []string            // the targets that keep the packet from its destination
 	mayBeAccepted bool                // it has passed a rule that may have let it through
 	drop          Drop                // the certain one, or else the first possible one
 }
 
 // trace returns what drops a packet, by the output of `iptables -S`.
 func trace(listed string, p Packet) Drop {
-	t := tracer{packet: p, chains: map[string][]string{}}
-	for line := range strings.SplitSeq(listed, "\n") {
-		if rest, isRule := strings.CutPrefix(line, "-A "); isRule {
-			chain, _, _ := strings.Cut(rest, " ")
-			t.chains[chain] = append(t.chains[chain], line)
-		}
+	t := tracer{packet: p, chains: rulesByChain(listed), stoppers: []string{"DROP", "REJECT"}}
+	if p.IsForHost {
+		t.follow("INPUT", matches) // its policy only applies until orch has restored its own chain
+		return t.drop
 	}
 	if !t.follow("FORWARD", matches) && strings.Contains(listed, DropPolicy+"\n") {
 		t.noteDrop(Drop{Rule: DropPolicy}, matches)
 	}
 	return t.drop
+}
+
+func rulesByChain(listed string) map[string][]string {
+	chains := map[string][]string{}
+	for line := range strings.SplitSeq(listed, "\n") {
+		if rest, isRule := strings.CutPrefix(line, "-A "); isRule {
+			chain, _, _ := strings.Cut(rest, " ")
+			chains[chain] = append(chains[chain], line)
+		}
+	}
+	return chains
 }
 
 // follow applies the rules of a chain, and reports whether one has decided about the packet for certain. entered says
@@ -92,11 +106,11 @@ func (t *tracer) follow(chain string, entered match) (isDecided bool) {
 		if applies == differs {
 			continue
 		}
-		switch r.target {
-		case "DROP", "REJECT":
+		switch {
+		case slices.Contains(t.stoppers, r.target):
 			t.noteDrop(Drop{Rule: line, IsForDestination: r.isForDestination}, applies)
 			isDecided = applies == matches
-		case "ACCEPT", "NFQUEUE":
+		case r.target == "ACCEPT", r.target == "NFQUEUE":
 			t.mayBeAccepted = true
 			isDecided = applies == matches
 		default: // another chain, or a target such as LOG or RETURN, which has no rules

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -76,7 +77,16 @@ func condition(option, value string, p Packet) match {
 	case "-d":
 		return matchAddress(value, p.To)
 	case "-p":
+		if p.IsUDP {
+			return matchIf(value == "udp")
+		}
 		return matchIf(value == "tcp")
+	case "--dport", "--dports":
+		return matchPort(value, p.Port)
+	case "--dst-type":
+		if p.IsForHost {
+			return matchIf(slices.Contains(strings.Split(value, ","), "LOCAL"))
+		}
 	case "--ctstate", "--state":
 		return matchIf(slices.Contains(strings.Split(value, ","), "NEW"))
 	}
@@ -91,6 +101,28 @@ func matchDevice(pattern, device string) match {
 		return matchIf(strings.HasPrefix(device, prefix))
 	}
 	return matchIf(pattern == device)
+}
+
+// matchPort compares a port with a list such as "80,8000:8100".
+func matchPort(list string, port uint32) match {
+	if port == 0 {
+		return mayMatch
+	}
+	for item := range strings.SplitSeq(list, ",") {
+		from, to, isRange := strings.Cut(item, ":")
+		if !isRange {
+			to = from
+		}
+		first, firstErr := strconv.Atoi(from)
+		last, lastErr := strconv.Atoi(to)
+		if firstErr != nil || lastErr != nil {
+			return mayMatch
+		}
+		if first <= int(port) && int(port) <= last {
+			return matches
+		}
+	}
+	return differs
 }
 
 func matchAddress(subnet string, address netip.Addr) match {

@@ -62,6 +62,16 @@ func TestPathToTheOutside(t *testing.T) {
 		w.shellOn(h, strings.ReplaceAll(c.heal, "PEER", w.Hosts[2].Addr))
 		w.checkSays(h, true, "reach the host of n3")
 	}
+
+	// A task that has left its bridge reaches neither names, nor other tasks, nor the outside. That is one finding.
+	w.shellOn(h, "ip link set $(ip -br link show master "+bridge+" type veth | cut -d @ -f 1) nomaster")
+	w.checkFindsOnly(h, "has left the bridge")
+	w.Orch(h, "service", "restart", "out/web")
+	w.checkSays(h, true, "reach the host of n3")
+
+	// WireGuard pads packets to 16 bytes, so 1,388 is the largest that passes.
+	w.shellOn(h, "iptables -t raw -I PREROUTING -p udp --dport 4749 -m length --length 1401:65535 -j DROP")
+	w.checkSays(h, false, "the largest that arrive have 1278 bytes, so set the MTU of the hosts' links to 1388")
 }
 
 // TestPathToTheOutsideOfOneNode: a node without a witness reports what is certain.
@@ -78,6 +88,82 @@ func TestPathToTheOutsideOfOneNode(t *testing.T) {
 	w.checkSays(h, false, "the iptables rule `-A DOCKER-USER -o wan -j DROP`")
 	w.shellOn(h, "iptables -D DOCKER-USER 1")
 	w.checkSays(h, true, healthy)
+}
+
+// TestPathToTheOwnHost breaks each link between the tasks of one node and their host, and follows the advice.
+func TestPathToTheOwnHost(t *testing.T) {
+	t.Parallel()
+	w, h := newSingleNode(t)
+	w.Deploy("out", "replicas = 2")
+	const healthy = "tasks resolve names on out/default"
+	w.checkSays(h, true, healthy)
+
+	const names = `bridge=$(ip -br link show type bridge | grep -o '^orb[^ ]*')
+		veths=$(ip -br link show master $bridge type veth | cut -d @ -f 1)
+		subnet=$(ip -o route show dev $bridge | cut -d ' ' -f 1)
+		`
+	for _, c := range []struct{ inject, want string }{
+		{"ip address flush dev $bridge", "their bridge has lost its address"},
+		{"ip link set $bridge down", "their bridge is down"},
+		{"ip route del $subnet", "the route to their bridge is missing"},
+		{`ip link set $(echo "$veths" | head -n 1) nomaster`, "has left the bridge"},
+		{`ip link set $(echo "$veths" | tail -n 1) down`, "on the host is down"},
+	} {
+		w.shellOn(h, names+c.inject)
+		remedy := strings.Split(w.checkFindsOnly(h, c.want), "`")[1]
+		if args, isOrch := strings.CutPrefix(remedy, "orch "); isOrch {
+			w.Orch(h, strings.Fields(args)...)
+		} else {
+			w.shellOn(h, remedy)
+		}
+		w.checkSays(h, true, healthy)
+	}
+
+	w.shellOn(h, names+`ip link add vpn type veth peer name nowhere; ip link set vpn up; ip link set nowhere up
+		ip route add ${subnet%/*}/24 dev vpn`)
+	route := strings.Split(w.checkFindsOnly(h, "dev vpn` overlaps their subnet"), "`")[1]
+	w.shellOn(h, "ip route del "+route)
+	w.checkSays(h, true, healthy)
+
+	w.shellOn(h, "iptables -I INPUT -p udp --dport 53 -i orb+ -j DROP")
+	w.checkFindsOnly(h, "--dport 53 -j DROP` drops its queries")
+	w.shellOn(h, "iptables -D INPUT 1; iptables -t mangle -I INPUT -p udp --dport 53 -i orb+ -j DROP")
+	w.checkFindsOnly(h, "the cause is unknown")
+	w.shellOn(h, "iptables -t mangle -D INPUT 1")
+
+	w.shellOn(h, names+"ip link del $bridge")
+	w.checkFindsOnly(h, "has been deleted: restart Docker")
+	e2e.Must(t, h.RestartDocker(t.Context()))
+	w.checkSays(h, true, healthy)
+}
+
+// TestDivertedPort: a NAT rule takes the clients of a published port.
+func TestDivertedPort(t *testing.T) {
+	t.Parallel()
+	w, h := newSingleNode(t)
+	w.Deploy("out", `ports = [port(8888, publish = 8008), port(8889, publish = 8009, mode = "host")]`)
+	const healthy = "listening on all published ports"
+	w.shellOn(h, `iptables -t nat -I PREROUTING -d 192.0.2.7 -p tcp --dport 8008 -j DNAT --to 172.17.0.99:80
+		iptables -I INPUT -p tcp --dport 8008 -j DROP`)
+	w.checkSays(h, true, healthy)
+	w.shellOn(h, "iptables -t nat -I PREROUTING -p tcp --dport 8008 -j DNAT --to 172.17.0.99:80")
+	w.checkFindsOnly(h, "`-A PREROUTING -p tcp -m tcp --dport 8008 -j DNAT --to-destination 172.17.0.99:80` diverts")
+	w.Doctor(h).Finds("clients of port 8008 don't reach orch")
+	w.shellOn(h, "iptables -t nat -D PREROUTING 1")
+	w.checkSays(h, true, healthy)
+}
+
+// checkFindsOnly waits until the network check of a node has one failure, with a text, and returns its line.
+func (w *world) checkFindsOnly(h *testhosts.Host, want string) (failure string) {
+	w.Helper()
+	w.Eventually("the network check only finds "+want, func() bool {
+		out, _ := w.Command(h, "network", "check", "--from", h.Name).Output() // its text shows whether it has failed
+		_, rest, _ := strings.Cut(string(out), "WRONG")
+		failure, _, _ = strings.Cut(rest, "\n")
+		return strings.Contains(failure, want) && !strings.Contains(rest, "WRONG")
+	})
+	w.Log(failure)
+	return failure
 }
 
 // newSingleNode returns a cluster of one host.

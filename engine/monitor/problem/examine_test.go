@@ -130,6 +130,11 @@ func TestDoctor(t *testing.T) {
 				{Node: "b", Peer: "a", What: "overlay", Text: "no reply"}, {Node: "b", Peer: "c", What: "overlay"},
 			}
 		},
+		"node a: a network check failed (links): its bridge is down": func(p *Evidence) {
+			p.Network = []*api.Finding{
+				{Node: "a", What: api.CheckLinks, Text: "its bridge is down"}, {Node: "b", Peer: "a", What: "overlay"},
+			}
+		},
 		"cluster: its networks could not be checked: timeout": func(p *Evidence) {
 			p.NetworkError = errors.New("timeout")
 		},

@@ -19,8 +19,18 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 	type kind struct{ node, what string }
 	var first []*api.Finding // of each kind
 	count := map[kind]int{}
+	hasBrokenLinks := map[string]bool{} // by node
+	for _, f := range ev.Network {
+		if f.What == api.CheckLinks && !f.Ok {
+			hasBrokenLinks[f.Node] = true
+		}
+	}
 	for _, f := range ev.Network {
 		if !isNetworkProblem(f, nodes) {
+			continue
+		}
+		// Tasks that are cut off on their own node don't reply to other nodes either. Only their node knows why.
+		if f.What == api.CheckOverlay && hasBrokenLinks[f.Peer] {
 			continue
 		}
 		k := kind{f.Node, f.What}
