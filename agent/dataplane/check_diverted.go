@@ -73,7 +73,9 @@ func leadsToProxy(d firewall.Diversion, from endpoints.Listener, all []endpoints
 	if d.Address != "" && host.holderOf(d.Address) == nil {
 		return false
 	}
-	return slices.ContainsFunc(all, func(l endpoints.Listener) bool { return l.Port == d.Port && l.IsUDP == from.IsUDP })
+	return slices.ContainsFunc(all, func(l endpoints.Listener) bool {
+		return l.Port == d.Port && l.IsUDP == from.IsUDP
+	})
 }
 
 func isClosed(l endpoints.Listener, closed []*api.ClosedPort) bool {

@@ -69,7 +69,7 @@ func largestEchoed(c *net.IPConn, first, limit, step int) (largest int) {
 // overhead how many bytes the hosts add to such a packet.
 func mtuAdvice(largest, overhead int) string {
 	const recreate = "; a network keeps its MTU, so then remove its stack and run it again. The stack is down in " +
-		`between, and its volumes are kept, except for those with on_remove = "delete"`
+		`between and loses its past releases. Its volumes are kept, except for those with on_remove = "delete"`
 	if largest == 0 {
 		return "a link between the nodes probably has a smaller MTU: find it with `tracepath`, and set it on the " +
 			"hosts' links" + recreate

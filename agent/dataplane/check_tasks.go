@@ -31,8 +31,8 @@ type probed struct {
 	sendErr       error               // why no frames could be sent
 	missedByLarge map[string][]string // the targets that frames of the network's MTU didn't reach
 	missedBySmall map[string][]string // those of them that small frames didn't reach either
-	largest       int                 // size of the largest frame that reaches the first target with a small MTU; 0: unknown
-	largestTo     string              // the node of that target
+	largest       int                 // size of the largest frame that reaches largestTo; 0: unknown
+	largestTo     string              // id of a node that only small frames reach
 }
 
 // probe resolves a name and sends frames to other nodes, both from the network namespace of a task.
