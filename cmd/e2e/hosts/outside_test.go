@@ -71,7 +71,9 @@ func TestPathToTheOutside(t *testing.T) {
 
 	// WireGuard pads packets to 16 bytes, so 1,388 is the largest that passes.
 	w.shellOn(h, "iptables -t raw -I PREROUTING -p udp --dport 4749 -m length --length 1401:65535 -j DROP")
-	w.checkSays(h, false, "the largest that arrive have 1278 bytes, so set the MTU of the hosts' links to 1388")
+	const advice = " bytes, so set the MTU of the hosts' links to 1388"
+	w.checkSays(h, false, "the largest that arrive have 1328"+advice)          // through the mesh
+	w.checkSays(w.Hosts[0], false, "the largest that arrive have 1278"+advice) // between tasks
 }
 
 // TestPathToTheOutsideOfOneNode: a node without a witness reports what is certain.
