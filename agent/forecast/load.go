@@ -59,7 +59,8 @@ func (ev *Evidence) addShortTime(s *api.Shortage, begin, stay int, isShort func(
 // addServices names the services that use most of a resource, or whose use has grown most. It compares the means of
 // a period with those of one that is `age` hours older.
 func (ev *Evidence) addServices(
-	s *api.Shortage, now period, age int, ofHost func(*api.HostPoint) float64, ofVersion func(*api.VersionPoint) float64,
+	s *api.Shortage, now period, age int,
+	ofHost func(*api.HostPoint) float64, ofVersion func(*api.VersionPoint) float64,
 ) {
 	before := ev.hoursBefore(now.end-age, now.hours)
 	earlier := before.serviceMeans(ofVersion)

@@ -80,7 +80,8 @@ func TestShortages(t *testing.T) {
 				Resource: api.ResourceMemory, Used: 7 * gib, Total: 8 * gib, ShortFor: durationpb.New(20 * time.Minute),
 				Consumers: grown(api.ConsumerTasks, "", 2*gib),
 			},
-			CodeMemoryShort, "during 20m of the last day; the last time, 7 GiB of 8 GiB were in use; shop/web took 4 GiB",
+			CodeMemoryShort,
+			"during 20m of the last day; the last time, 7 GiB of 8 GiB were in use; shop/web took 4 GiB",
 			"`orch rebalance --dry-run`",
 		},
 		{
