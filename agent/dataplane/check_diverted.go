@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"orch/agent/dataplane/endpoints"
 	"orch/agent/dataplane/firewall"
@@ -37,8 +38,8 @@ func (p *Plane) checkDiversions(ctx context.Context, closed []*api.ClosedPort, f
 		ok = false
 		port := api.PortText(&api.ClosedPort{HostIp: l.HostIP, Port: l.Port, Protocol: protocolOf(l)})
 		found("", api.CheckFirewall, fmt.Errorf("clients of %s don't reach orch, because the rule `%s` diverts them: "+
-			"if it belongs to a container (see `docker ps`), stop that; otherwise delete it with `%s -t nat -D`, "+
-			"or publish another port", port, d.Rule, d.Program), "")
+			"if it belongs to a container (see `docker ps`), stop that; otherwise delete it with `%s -t nat %s`, "+
+			"or publish another port", port, d.Rule, d.Program, strings.Replace(d.Rule, "-A ", "-D ", 1)), "")
 	}
 	return ok
 }

@@ -149,9 +149,12 @@ func TestDivertedPort(t *testing.T) {
 		iptables -I INPUT -p tcp --dport 8008 -j DROP`)
 	w.checkSays(h, true, healthy)
 	w.shellOn(h, "iptables -t nat -I PREROUTING -p tcp --dport 8008 -j DNAT --to 172.17.0.99:80")
-	w.checkFindsOnly(h, "`-A PREROUTING -p tcp -m tcp --dport 8008 -j DNAT --to-destination 172.17.0.99:80` diverts")
+	const rule = "-A PREROUTING -p tcp -m tcp --dport 8008 -j DNAT --to-destination 172.17.0.99:80"
+	failure := w.checkFindsOnly(h, "`"+rule+"` diverts")
 	w.Doctor(h).Finds("clients of port 8008 don't reach orch")
-	w.shellOn(h, "iptables -t nat -D PREROUTING 1")
+	_, advice, _ := strings.Cut(failure, "delete it with `")
+	command, _, _ := strings.Cut(advice, "`")
+	w.shellOn(h, command)
 	w.checkSays(h, true, healthy)
 }
 

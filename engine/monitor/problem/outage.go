@@ -46,7 +46,7 @@ func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v 
 	f.Severity = outageSeverity(s, svc, v)
 	if cause.GetCode() == api.CauseTaskSlow && !v.HasServingTask() {
 		f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"
-		f.Advice += "; the cause is unknown: it may be waiting for another service, such as a locked database; " +
+		f.Advice += "; it may be cut off from its network, or waiting for another service such as a database; " +
 			"if `orch top " + f.Subject.ID + "` shows that it is overloaded, give it more resources, " +
 			"or its health check a longer timeout"
 	}
