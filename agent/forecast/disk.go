@@ -49,6 +49,9 @@ func (ev *Evidence) lackOfInodes(d Disk) *api.Shortage {
 	if d.InodesTotal == 0 {
 		return nil
 	}
+	if d.IsNearlyFull {
+		return nil // XFS and ZFS make inodes from free space, so a lack of them would only be its result
+	}
 	hourly := diskSeries(ev.Hourly.Host, HourlySteps, d.Path, inodes.used)
 	g := gauge{
 		used: float64(d.InodesUsed), total: float64(d.InodesTotal), hourly: hourly, peaks: hourly,
