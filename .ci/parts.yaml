@@ -56,7 +56,7 @@
     - cmd/e2e/hosts/sleep_test.go
 
 - target: test-hosts
-  run: [PathToTheOutside, LimitsOfTasks, OverdueJob]
+  run: [PathToTheOutside, PathToTheOwnHost, DivertedPort, LimitsOfTasks, OverdueJob]
   time: 3m
   paths:
     - agent/dataplane/check*
