@@ -35,7 +35,8 @@ func culprits(s *api.Shortage) []*api.Consumer {
 	share := (*api.Consumer).GetGrowth
 	whole := s.Growth
 	// On a disk that has been nearly full for weeks, a few more megabytes are no explanation.
-	hasGrown := s.ComparedTo != nil && s.Growth > 0 && (s.EndsAt != nil || s.Growth >= s.Total/100)
+	isSignificant := s.EndsAt != nil || s.Growth >= s.Total/100
+	hasGrown := s.ComparedTo != nil && s.Growth > 0 && isSignificant
 	if !hasGrown {
 		share = (*api.Consumer).GetAmount
 		whole = s.Used
@@ -51,8 +52,11 @@ func culprits(s *api.Shortage) []*api.Consumer {
 }
 
 func isSameConsumer(a, b *api.Consumer) bool {
+	if a.Kind != b.Kind || a.Name != b.Name {
+		return false
+	}
 	// Services may share a volume, which is then listed under any of them.
-	return a.Kind == b.Kind && a.Name == b.Name && (a.Name != "" || a.Service == b.Service)
+	return a.Name != "" || a.Service == b.Service
 }
 
 func compareNames(a, b *api.Consumer) int {

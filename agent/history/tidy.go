@@ -28,7 +28,8 @@ func (s *Store) tidy(wall time.Time) error {
 		hasExpired := isWallSteady && age > api.HistoryKept
 		// This also expires a day that was written with a date in the future.
 		isForgotten := untouchedFor > api.HistoryKept
-		if hasExpired || isForgotten || (age > heldFor && s.isBelowReserve()) {
+		lacksRoom := age > heldFor && s.isBelowReserve()
+		if hasExpired || isForgotten || lacksRoom {
 			failed = errors.Join(failed, s.remove(d))
 		}
 	}
