@@ -100,7 +100,7 @@ type Agent struct {
 	symptoms  []*api.Symptom
 	shortages []*api.Shortage
 	disks     []*api.DiskPoint // at the last sample
-	limits    []*api.Limit     // those of the host that it is close to
+	limits    []*api.Limit     // the host's limits that it is close to
 }
 
 // New returns an agent, which Run starts.

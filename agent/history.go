@@ -17,7 +17,7 @@ import (
 
 // recording is what the loop that records usage remembers from one sample to the next.
 type recording struct {
-	consumersAt map[string]time.Time // the hour in which those of a disk were last recorded, by its path
+	consumersAt map[string]time.Time // the hour in which a disk's consumers were last recorded, by its path
 	began       time.Time
 	lastReview  review
 }

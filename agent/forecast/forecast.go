@@ -83,7 +83,9 @@ func IsOutdated(reported, found []*api.Shortage) bool {
 		isSameNews := old.NearlyFull == s.NearlyFull && (old.EndsAt == nil) == (s.EndsAt == nil)
 		hasSameUse := old.Total == s.Total && max(old.Used, s.Used)-min(old.Used, s.Used) < s.Total/100
 		isRecent := s.MeasuredAt.AsTime().Sub(old.MeasuredAt.AsTime()).Abs() < time.Hour
-		return isSameResource(old, s) && isSameNews && hasSameUse && isRecent && hasSameCulprit(old, s)
+		isSameShortage := isSameResource(old, s) && hasSameCulprit(old, s)
+		hasSameFigures := hasSameUse && isRecent
+		return isSameShortage && isSameNews && hasSameFigures
 	})
 }
 

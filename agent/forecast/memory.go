@@ -39,8 +39,11 @@ func (ev *Evidence) anonymousPeaks(service string) (peaks series, newest uint64)
 			if step >= len(peaks)-1 {
 				newest = max(newest, p.TaskAnonymousPeak)
 			}
+			if step >= len(peaks) || p.Tasks == 0 {
+				continue
+			}
 			peak := float64(p.TaskAnonymousPeak)
-			if step < len(peaks) && p.Tasks > 0 && (math.IsNaN(peaks[step]) || peak > peaks[step]) {
+			if math.IsNaN(peaks[step]) || peak > peaks[step] {
 				peaks[step] = peak
 			}
 		}

@@ -35,7 +35,7 @@ type gauge struct {
 }
 
 // scale is a way to look for growth: each of the last `span` steps is compared with the one that is `lag` steps older.
-// A cycle as long as the lag then cancels out, such as that of a nightly dump. As the span is half as long again, so
+// A cycle as long as the lag then cancels out, such as a nightly dump's. As the span is half as long again, so
 // does a single jump, which only shows during one lag.
 type scale struct {
 	step      time.Duration
@@ -136,7 +136,7 @@ func (sc scale) growth(s series, now, room float64) (perDay float64) {
 	return usual * float64(span.Day) / float64(time.Duration(sc.lag)*sc.step)
 }
 
-// levelsOff reports whether growth slows down so fast that it may end before the room does, as that of a cache. It
+// levelsOff reports whether growth slows down so fast that it may end before the room does, as a cache's does. It
 // compares the latest sixth of the rises with each earlier one.
 func (sc scale) levelsOff(rises series, room float64) bool {
 	sixth := sc.span / 6

@@ -43,7 +43,7 @@ func (m *Meter) locate(ctx context.Context) {
 	}
 }
 
-// locateIn locates those of some tasks that belong to a runtime. It stops at the first error, as the runtime may hang.
+// locateIn locates the tasks that belong to a runtime. It stops at the first error, as the runtime may hang.
 func (m *Meter) locateIn(ctx context.Context, runtime Runtime, tasks []*task.Task, mounts mountTable) {
 	for _, t := range tasks {
 		if t.Spec.GetRuntime() != runtime.Name() {

@@ -119,7 +119,7 @@ func (m *Meter) survey(tasks []*task.Task, now time.Time) (all []Disk, hasWork b
 	return all, hasWork
 }
 
-// setTasks replaces the tasks. It returns their places and disks, each once, and whether those of all are known.
+// setTasks replaces the tasks. It returns their places and disks, each once, and whether all tasks are located.
 func (m *Meter) setTasks(tasks []*task.Task) (places []*place, mounts map[string]bool, isLocated bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -38,7 +38,7 @@ func (l *Limits) readHost(now time.Time) (all []Gauge) {
 	return all
 }
 
-// readInotify returns a full gauge if the agent's user, which is root like that of most containers, can't watch
+// readInotify returns a full gauge if the agent's user, which is root as in most containers, can't watch
 // another file. The kernel has no counter for that, and adding up the watches of all processes would be slow.
 func (l *Limits) readInotify() []Gauge {
 	resource := tryInotify(l.Reader.path)

@@ -16,7 +16,7 @@ import (
 const (
 	// minSockets is how many TCP sockets a network namespace needs before its range of ports is read.
 	minSockets = 16
-	// scanPause is the pause after the table was read in vain, as that of a server with many clients always is.
+	// scanPause is the pause after the table was read in vain, as it always is on a server with many clients.
 	scanPause = time.Minute
 	// maxScanned is how many lines of a table are read at most.
 	maxScanned = 200_000
@@ -25,7 +25,7 @@ const (
 // portScan is when the connections of a network namespace may be read again.
 type portScan struct{ notBefore time.Time }
 
-// portSettings are those of a network namespace (the kernel's Documentation/networking/ip-sysctl.rst).
+// portSettings belong to a network namespace (the kernel's Documentation/networking/ip-sysctl.rst).
 type portSettings struct {
 	first, last uint64 // ip_local_port_range
 	reuse       string // tcp_tw_reuse
@@ -69,7 +69,7 @@ func (l *Limits) countSockets(folder string) (n uint64) {
 	return n
 }
 
-// portSettingsOf reads the settings inside the namespace, because /proc/sys/net only shows those of its reader.
+// portSettingsOf reads the settings inside the namespace, because /proc/sys/net only shows its reader's settings.
 func (l *Limits) portSettingsOf(folder string) (s portSettings, err error) {
 	read := func() error {
 		ports := l.numbers("/sys/net/ipv4/ip_local_port_range")
@@ -126,7 +126,8 @@ func busiestDestination(folder string, s portSettings) Gauge {
 func (s portSettings) isHeld(localPort, remote, state string) bool {
 	const stateTimeWait, stateListen = "06", "0A"
 	port, err := strconv.ParseUint(localPort, 16, 16)
-	if err != nil || port < s.first || port > s.last || state == stateListen {
+	isInRange := err == nil && s.first <= port && port <= s.last
+	if !isInRange || state == stateListen {
 		return false
 	}
 	if state != stateTimeWait {

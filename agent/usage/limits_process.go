@@ -41,7 +41,9 @@ func (l *Limits) readProcesses(p task.Processes, w *watchedPart) (all []Gauge) {
 			}
 		}
 		// The limit counts all threads of the user on the host, and doesn't apply to root (setrlimit(2)).
-		if user != "0" && maxThreads > 0 && threads.Max == 0 && isHigh(l.hostThreads(), maxThreads) {
+		isLimited := user != "0" && maxThreads > 0
+		isFirstFound := threads.Max == 0
+		if isLimited && isFirstFound && isHigh(l.hostThreads(), maxThreads) {
 			threads = Gauge{Resource: api.LimitUserProcesses, Of: user, Used: l.userThreads()[user], Max: maxThreads}
 		}
 	}

@@ -15,7 +15,7 @@ type Attachment struct {
 	Address       string
 }
 
-// Attachments returns those of all running tasks of this node, sorted by network and task.
+// Attachments returns the attachments of all running tasks on this node, sorted by network and task.
 func (p *Controller) Attachments() (all []Attachment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

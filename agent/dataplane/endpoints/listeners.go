@@ -13,7 +13,7 @@ type Listener struct {
 	IsUDP  bool
 }
 
-// Listeners returns those of the table that is in effect. Ports that tasks bind themselves aren't among them.
+// Listeners returns the current table's listeners. Ports that tasks bind themselves aren't among them.
 func (p *Controller) Listeners() []Listener {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"orch/engine/api"
 )
 
-// WithoutDockerNAT returns those of Docker's bridges whose NAT rule is certain to be gone, if tasks need such rules.
+// WithoutDockerNAT returns the Docker bridges whose NAT rule is certain to be gone, if tasks need such rules.
 // Docker only writes one when it starts or creates the network. See setupNonInternalNetworkRules in the package
 // libnetwork/drivers/bridge/internal/iptabler of moby/moby, and the package nftabler beside it.
 func (a *Admission) WithoutDockerNAT(ctx context.Context, bridges ...string) []string {
@@ -25,7 +25,7 @@ func (a *Admission) WithoutDockerNAT(ctx context.Context, bridges ...string) []s
 	return withoutLegacyNAT(ctx, withoutNftablesNAT(bridges))
 }
 
-// withoutNftablesNAT looks in the table of iptables-nft, and for that of Docker's own nftables backend.
+// withoutNftablesNAT looks in the table of iptables-nft, and for the table of Docker's own nftables backend.
 func withoutNftablesNAT(bridges []string) []string {
 	c := new(nftables.Conn)
 	chains, err := c.ListChainsOfTableFamily(nftables.TableFamilyIPv4)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// match says whether a condition holds for a packet. The least match of several conditions is that of all together.
+// match says whether a condition holds for a packet. Several conditions match as well as the worst of them.
 type match int
 
 const (

@@ -24,7 +24,7 @@ const (
 	minUsualRuns  = 2
 )
 
-// overdueRun returns the problem of a scheduled job whose run seems to hang, or nil. tasks are those of the job.
+// overdueRun returns the problem of a scheduled job whose run seems to hang, or nil. tasks are the job's.
 func overdueRun(job *api.Service, tasks []*api.Task, now time.Time) *api.ServiceProblem {
 	run := state.ActiveRun(job)
 	policy := job.Spec.Job
@@ -35,7 +35,7 @@ func overdueRun(job *api.Service, tasks []*api.Task, now time.Time) *api.Service
 		return nil // an operator's own command has no usual time
 	}
 	usual, isKnown := longestSuccess(job)
-	// The time of a task counts, not that of its run, which may have waited for a node or an image.
+	// The task's time counts, and not its run's, which may have waited for a node or an image.
 	i := slices.IndexFunc(tasks, func(t *api.Task) bool {
 		isRunning := state.Wanted(t) && t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING
 		return isRunning && now.Sub(t.Status.StartedAt.AsTime()) > overdueAfter(usual)
