@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -79,8 +80,8 @@ type Server struct {
 	Condition func(*api.InfoResponse)
 	// Followed, if set, returns how far the nodes have applied the endpoint table.
 	Followed func() state.NodeProgress
-	// Review judges the requests to a rollout's new version, and returns nil unless it is bad. It may be nil.
-	Review func(context.Context, *api.Rollout) *api.Regression
+	// Review judges the requests to a rollout's new version, as reviewloop.Loop.Check does. It may be nil.
+	Review func(context.Context, *api.Rollout) (found *api.Regression, servesSince time.Time)
 	// Scaling returns how the count of a service with autoscale is decided. history adds the record of its load.
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
 	// Standings says whether the images of a stack are up to date. If it is nil, this leader has checked no tag.

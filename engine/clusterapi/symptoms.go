@@ -13,6 +13,7 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/monitor/review"
 	"orch/engine/state"
+	"orch/internal/span"
 	"orch/internal/wake"
 )
 
@@ -57,14 +58,21 @@ func (s *Server) regression(ctx context.Context, v state.View, svc *api.Service)
 	if s.Review == nil || !review.IsRecent(r, time.Now()) || r.Release != v.Stack(svc.Stack).Release {
 		return nil
 	}
-	found := s.Review(ctx, r)
+	found, servesSince := s.Review(ctx, r)
 	if found == nil {
 		return nil
 	}
-	return &api.ServiceProblem{
+	problem := &api.ServiceProblem{
 		Service: svc.Name, Code: api.SymptomRequestsFailing, Text: rollout.RegressionText(found),
 		Advice: status.FailureAdvice(v, svc, time.Now()),
 	}
+	// Something else may have failed for a while, such as the network. A rollback would then only restart the tasks.
+	if !servesSince.IsZero() {
+		problem.Text += "; no request has failed for " + span.Coarse(time.Since(servesSince))
+		problem.Advice = "nothing needs to be done unless the failures return; `orch logs " + svc.Stack +
+			" --since 15m` may show their cause"
+	}
+	return problem
 }
 
 // closedPort has the node of one of a service's tasks connect to its ports. It returns nil if all are open.

@@ -97,3 +97,12 @@ func TestFailuresThatGoOnAreNoBurst(t *testing.T) {
 	require.False(t, Review(Version{"new": current[:4]}, old).IsBad())
 	require.True(t, Review(Version{"new": current}, old).IsBad())
 }
+
+func TestFailuresEnd(t *testing.T) {
+	for sketch, want := range map[string]bool{
+		"|XXXO": true, "|XXX...": false, "|OxOxOxO": false, "|XOOX": false, "|OOO": false, "|XXOOh": false,
+	} {
+		_, haveEnded := Version{"web.1": sketched(sketch)}.FailuresEndedAt()
+		require.Equal(t, want, haveEnded, sketch)
+	}
+}

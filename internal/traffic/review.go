@@ -59,6 +59,23 @@ func (v Version) RecoveredAt() (time.Time, bool) {
 	return time.Time{}, false
 }
 
+// FailuresEndedAt returns when a version's last request failed, if so many have been served since that, at the rate
+// of its failures until then, some more would have failed.
+func (v Version) FailuresEndedAt() (at time.Time, haveEnded bool) {
+	const expectedFailures = 10
+	requests := v.Timeline()
+	for i, m := range slices.Backward(requests) {
+		if m.Failures() == 0 {
+			continue
+		}
+		before := requests[:i+1].Sum()
+		after := requests[i+1:].Sum()
+		expected := float64(after.successes()) * share(before.Failures(), before.Decided())
+		return m.At, expected >= expectedFailures
+	}
+	return time.Time{}, false
+}
+
 // IsWarmingUp reports whether a version's first request is so recent that its failures may be a single burst.
 func (v Version) IsWarmingUp(now time.Time) bool {
 	requests := v.seenByClients().Timeline()

@@ -50,6 +50,18 @@ func CountRequests(v state.View, r *api.Rollout, now time.Time, ask Ask) Count {
 	return c
 }
 
+// quietTime is how long requests must have succeeded before their failures count as over, and not as a pause.
+const quietTime = 30 * time.Second
+
+// ServesSince returns when the new version failed its last request, or the zero time if it may still fail some.
+func (c Count) ServesSince() time.Time {
+	at, haveEnded := c.current.FailuresEndedAt()
+	if !haveEnded || c.at.Sub(at) < quietTime || len(c.silent) > 0 {
+		return time.Time{}
+	}
+	return at
+}
+
 // lastFailure returns why the newest failed request has failed, or "".
 func lastFailure(counts []*api.TrafficCount) (why string) {
 	var newest *api.TrafficSecond

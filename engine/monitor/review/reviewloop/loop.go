@@ -56,7 +56,8 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 
 // Check judges a rollout's version now, and returns nil unless it is bad. The loop then marks the release, even if it
 // has been rolled back by that time, unless a dependency turns out to be down. Any goroutine may call it.
-func (l *Loop) Check(ctx context.Context, r *api.Rollout) *api.Regression {
+// servesSince is as in review.Count.
+func (l *Loop) Check(ctx context.Context, r *api.Rollout) (found *api.Regression, servesSince time.Time) {
 	count := l.count(ctx, r)
 	v := l.Store.View()
 	l.mu.Lock()
@@ -68,7 +69,7 @@ func (l *Loop) Check(ctx context.Context, r *api.Rollout) *api.Regression {
 		}
 		l.unstored[markKey{r.ServiceId, r.Release}] = found
 	}
-	return found
+	return found, count.ServesSince()
 }
 
 func (l *Loop) storeChecked(ctx context.Context) {

@@ -48,7 +48,9 @@ func TestAWarningBecomesAMarkAlthoughTheReleaseIsReplaced(t *testing.T) {
 			}
 			return []*api.TrafficCount{count}, nil, nil
 		}
-		require.EqualValues(t, 15, l.Check(t.Context(), bad).GetFailed())
+		found, servesSince := l.Check(t.Context(), bad)
+		require.EqualValues(t, 15, found.GetFailed())
+		require.Zero(t, servesSince)
 		deploy("v1")
 		l.storeChecked(t.Context())
 		require.Len(t, w.State.View().Release("app", 2).Regressions, 1)
