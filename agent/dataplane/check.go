@@ -25,6 +25,11 @@ const (
 // the text of the finding if err is nil.
 type report func(peer, what string, err error, good string)
 
+// note is something that a check has found, and that is only a fault if no operator has meant it. The check passes.
+type note string
+
+func (n note) Error() string { return string(n) }
+
 // Check checks the data plane of this node and its connections to all others. Each
 // finding that isn't ok names the next step.
 func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
@@ -33,9 +38,17 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 	failed := map[*api.Finding]error{}
 	found := func(peer, what string, err error, good string) {
 		f := &api.Finding{Node: p.cfg.Name, Peer: peer, What: what, Ok: err == nil, Text: good}
+		if n, isNote := errors.AsType[note](err); isNote {
+			f.Ok = true
+			f.Note = true
+			f.Text = string(n)
+		}
+		if cut, isCut := errors.AsType[cutOff](err); isCut {
+			f.Services = cut.services
+		}
 		mu.Lock()
 		defer mu.Unlock()
-		if err != nil {
+		if !f.Ok {
 			failed[f] = err
 		}
 		all = append(all, f)
@@ -171,7 +184,7 @@ func (p *Plane) checkPorts(ctx context.Context, found report) {
 		found("", "ports", fmt.Errorf("%s is closed: %s: stop the program that uses the port, or publish another",
 			api.PortText(port), port.Why), "")
 	}
-	isReached := p.checkDiversions(ctx, closed, found)
+	isReached := p.checkClientPaths(ctx, closed, found)
 	unrouted, err := p.Ports()
 	if err != nil {
 		found("", "ports", err, "")

@@ -21,6 +21,14 @@ const gatewayTimeout = time.Second
 // brokenPaths are the paths between tasks and their host that don't work.
 type brokenPaths []linkPath
 
+// cutOff is a fault in the links between some tasks and their host.
+type cutOff struct {
+	fault    string
+	services []string // the ids of those tasks' services
+}
+
+func (c cutOff) Error() string { return c.fault }
+
 // checkLinks examines the links between each task and this host, and reports each fault once. Every other check of a
 // task's traffic depends on them, so it runs first, and returns the paths that those have to leave out.
 func (p *Plane) checkLinks(ctx context.Context, found report) brokenPaths {
@@ -42,7 +50,7 @@ func (p *Plane) checkLinks(ctx context.Context, found report) brokenPaths {
 	for i, path := range samples {
 		affected := now.withFault(path.fault())
 		if isCutOff[i] && len(affected) > 0 {
-			found("", api.CheckLinks, errors.New(path.fault()), "")
+			found("", api.CheckLinks, cutOff{path.fault(), affected.services()}, "")
 			broken = append(broken, affected...)
 		}
 	}
@@ -92,6 +100,14 @@ func (b brokenPaths) withFault(fault string) (some brokenPaths) {
 		}
 	}
 	return some
+}
+
+func (b brokenPaths) services() (ids []string) {
+	for _, path := range b {
+		ids = append(ids, path.Service)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // affects reports whether a probe would start from a task whose path to the probe's network is broken.

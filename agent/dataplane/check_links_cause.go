@@ -23,6 +23,8 @@ type linkPath struct {
 	isVethDown       bool
 	isVethDetached   bool // it isn't a port of the bridge
 
+	hasFixedNeighbour bool // the host has a permanent ARP entry for the task, which orch only makes for remote ones
+
 	detour *detour // nil: the host routes the task's address to the bridge
 }
 
@@ -46,6 +48,10 @@ func (p linkPath) fault() string {
 	}
 	if p.detour != nil {
 		return fmt.Sprintf("this host can't reach tasks on %s, because %s", p.Network.Id, p.routeFault())
+	}
+	if p.hasFixedNeighbour {
+		return fmt.Sprintf("this host can't reach task %s, because it has a permanent ARP entry for its address: "+
+			"on this node, run `ip neighbour del %s dev %s`", p.Task, p.Address, overlay.Bridge(p.Network.Vni))
 	}
 	return ""
 }

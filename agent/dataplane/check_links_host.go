@@ -21,7 +21,7 @@ type devices struct {
 	addresses []netlink.Addr
 }
 
-// readDevices returns those of the calling thread's namespace. It fails if they change while they are being read.
+// readDevices reads the calling thread's namespace. It fails if the devices change meanwhile.
 func readDevices() (devices, error) {
 	links, err := netlink.LinkList()
 	if err != nil {
@@ -80,6 +80,7 @@ func readLinkPaths(all []endpoints.Attachment, probes []endpoints.Probe) (paths 
 	if err != nil {
 		return nil
 	}
+	isFixed := readFixedNeighbours()
 	tasksOn := map[string]int{}
 	for _, a := range all {
 		tasksOn[a.Network.Id]++
@@ -96,10 +97,29 @@ func readLinkPaths(all []endpoints.Attachment, probes []endpoints.Probe) (paths 
 				path.readInterface(host, bridge)
 			}
 			path.readRoute(host, bridge)
+			path.hasFixedNeighbour = isFixed[neighbour{bridge.Index, a.Address}]
 		}
 		paths = append(paths, path)
 	}
 	return paths
+}
+
+// neighbour is an address on the link with an index.
+type neighbour struct {
+	link    int
+	address string
+}
+
+// readFixedNeighbours returns the permanent entries of the host's ARP table.
+func readFixedNeighbours() map[neighbour]bool {
+	isFixed := map[neighbour]bool{}
+	entries, _ := netlink.NeighList(0, netlink.FAMILY_V4) // entries that can't be read explain nothing
+	for _, e := range entries {
+		if e.State&unix.NUD_PERMANENT != 0 {
+			isFixed[neighbour{e.LinkIndex, e.IP.String()}] = true
+		}
+	}
+	return isFixed
 }
 
 func (p *linkPath) readBridge(host devices, bridge *netlink.LinkAttrs) {

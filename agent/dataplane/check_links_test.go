@@ -33,6 +33,7 @@ func TestWhyATaskDoesNotReachItsHost(t *testing.T) {
 		"`0.0.0.0/0 dev tun9 table 52`":    {detour: through("0.0.0.0/0", 52)},
 		"`ip route add 10.200.0.0/20":      {detour: through("0.0.0.0/0", unix.RT_TABLE_MAIN)},
 		"route to their bridge is missing": {detour: &detour{}},
+		"`ip neighbour del 10.200.0.5 dev": {hasFixedNeighbour: true},
 		"a route or rule rejects":          {detour: &detour{isRefused: true}},
 	} {
 		assert.Contains(t, attached("1", p).fault(), want)

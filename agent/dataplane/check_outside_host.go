@@ -62,8 +62,8 @@ func (p *Plane) checkOutsideSettings(ctx context.Context, probes []endpoints.Pro
 		packet := packetOf(one, exit, netip.Addr{})
 		path := readPath(packet, anywhere)
 		// The first network stands for all here, because following each through the rules of all would be slow.
-		if i == 0 && p.networks.admission.WasDropping(packet) {
-			path.drop = p.networks.admission.FindDrop(ctx, packet) // the rules may have changed since
+		if i == 0 {
+			path.drop = p.networks.admission.ReadFilter(ctx).FindDrop(packet)
 		}
 		if cause := path.certainCause(); cause != "" && p.isProbing(one.Task) {
 			err := fmt.Errorf("tasks on %s can't reach the outside: %s", one.Network.Id, cause)
@@ -80,14 +80,14 @@ func (p *Plane) isProbing(id string) bool {
 	return slices.ContainsFunc(p.Probes(), func(one endpoints.Probe) bool { return one.Task == id })
 }
 
-// inspectPath returns all that this host can tell about the path from a task to an address. It runs iptables.
+// inspectPath returns all that this host can tell about the path from a task to an address.
 func (p *Plane) inspectPath(ctx context.Context, from endpoints.Probe, to netip.Addr) outsidePath {
 	packet := packetOf(from, deviceTo(to), to)
 	admission := p.networks.admission
 	path := readPath(packet, to)
 	path.isDefaultExit = packet.Out == deviceTo(anywhere)
 	path.isNATByDocker = p.NATBridge() != ""
-	path.drop = admission.FindDrop(ctx, packet)
+	path.drop = admission.ReadFilter(ctx).FindDrop(packet)
 	path.droppingChains = admission.ExplainForwarding()
 	return path
 }

@@ -134,12 +134,13 @@ func (p *Plane) explainDroppedQueries(ctx context.Context, results []probed) {
 
 // findDroppedQuery returns what drops a query over UDP, or else over TCP.
 func (p *Plane) findDroppedQuery(ctx context.Context, query firewall.Packet) firewall.Drop {
+	rules := p.networks.admission.ReadFilter(ctx)
 	query.IsUDP = true
-	if drop := p.networks.admission.FindDrop(ctx, query); drop.IsCertain {
+	if drop := rules.FindDrop(query); drop.IsCertain {
 		return drop
 	}
 	query.IsUDP = false
-	return p.networks.admission.FindDrop(ctx, query)
+	return rules.FindDrop(query)
 }
 
 // stillValid removes what a change during the check may have caused: results of tasks that have ended, for names that

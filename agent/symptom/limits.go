@@ -46,6 +46,9 @@ func (l *level) add(g usage.Gauge, now time.Time) {
 	// A program that fails for lack of something often gives back the little that it had got.
 	isUsedUp := free <= max(g.Max/50, 1)
 	isHigh := isUsedUp || free <= g.Max/10
+	if g.Resource == api.LimitCPUQuota {
+		isUsedUp = false // work only has to wait, as it does during many a start, so just a lasting use counts
+	}
 	if !isHigh {
 		l.highSince = time.Time{}
 	} else if l.highSince.IsZero() {

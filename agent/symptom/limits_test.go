@@ -46,3 +46,18 @@ func TestLimits(t *testing.T) {
 		assert.Equal(t, c.want, got, name)
 	}
 }
+
+func TestACPUQuotaIsOnlyEverNear(t *testing.T) {
+	var w Limits
+	now := time.Unix(1e9, 0)
+	full := map[string][]usage.Gauge{"shop/web.1#1": {{Resource: api.LimitCPUQuota, Used: 100, Max: 100}}}
+	var kinds []string
+	for range 4 {
+		now = now.Add(LimitSamples * Interval)
+		ofTasks, _ := w.Next(full, now)
+		for _, s := range ofTasks {
+			kinds = append(kinds, s.Kind)
+		}
+	}
+	assert.Equal(t, []string{api.SymptomLimitNear, api.SymptomLimitNear}, kinds)
+}

@@ -2,6 +2,7 @@ package usage
 
 import (
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/prometheus/procfs"
@@ -75,8 +76,27 @@ func (g *group) cpu(buf []byte) (float64, error) {
 	return float64(n) / 1e9, err
 }
 
-// memory returns the bytes in use, without those of files that weren't used recently, like `docker stats`. anonymous is
-// the part that the kernel can't take back.
+// cpuQuota returns how many thousandths of a CPU the processes may use, or 0 if there is no limit.
+func (g *group) cpuQuota(buf []byte) uint64 {
+	text, _ := g.read(buf, "cpu.max", "cpu", "cpu.cfs_quota_us") // without the controller, there is no limit
+	quotaText, periodText, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
+	quota, err := strconv.ParseUint(quotaText, 10, 64)
+	if err != nil {
+		return 0 // version 2 says "max", and version 1 says -1
+	}
+	if g.unified == "" {
+		text, _ = g.read(buf, "", "cpu", "cpu.cfs_period_us")
+		periodText = strings.TrimSpace(string(text))
+	}
+	period, err := strconv.ParseUint(periodText, 10, 64)
+	if err != nil || period == 0 {
+		return 0
+	}
+	return 1000 * quota / period
+}
+
+// memory returns the bytes in use. Like `docker stats`, it leaves out cached files that weren't used recently.
+// anonymous is the part that the kernel can't take back.
 func (g *group) memory(buf []byte) (used, anonymous uint64, err error) {
 	text, err := g.read(buf, "memory.current", "memory", "memory.usage_in_bytes")
 	if err != nil {
@@ -88,13 +108,15 @@ func (g *group) memory(buf []byte) (used, anonymous uint64, err error) {
 	if text, err = g.read(buf, "memory.stat", "memory", "memory.stat"); err != nil {
 		return 0, 0, err
 	}
-	inactiveName, privateName, sharedName := "total_inactive_file", "total_rss", "total_shmem"
-	if g.unified != "" {
-		inactiveName, privateName, sharedName = "inactive_file", "anon", "shmem"
+	stat := func(unifiedName, legacyName string) (uint64, error) {
+		if g.unified != "" {
+			return field(text, unifiedName)
+		}
+		return field(text, legacyName)
 	}
-	inactive, err := field(text, inactiveName)
-	private, _ := field(text, privateName) // a line that an old kernel lacks counts nothing
-	shared, _ := field(text, sharedName)
+	inactive, err := stat("inactive_file", "total_inactive_file")
+	private, _ := stat("anon", "total_rss") // a line that an old kernel lacks counts nothing
+	shared, _ := stat("shmem", "total_shmem")
 	return used - min(inactive, used), private + shared, err
 }
 

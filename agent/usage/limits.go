@@ -1,11 +1,13 @@
 package usage
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"orch/agent/task"
+	"orch/engine/api"
 )
 
 // Gauge is how much of one of the kernel's limits is in use.
@@ -48,8 +50,9 @@ type Limits struct {
 
 // watchedPart is what Limits remembers about a task or one of its sidecars.
 type watchedPart struct {
-	group    *group  // nil: it has none to itself
-	cpu      float64 // its CPU time when it was last read
+	group    *group    // nil: it has none to itself
+	cpu      float64   // its CPU time at readAt
+	readAt   time.Time // zero: its CPU time hasn't been read
 	hadGauge bool
 	next     int    // the index of the process whose turn it is
 	busiest  string // the pid of the process that was closest to its limit on open files
@@ -90,16 +93,17 @@ func (l *Limits) Read(tasks map[string][]task.Processes, now time.Time) map[stri
 
 // readPart returns the gauges of a task or one of its sidecars.
 func (l *Limits) readPart(p task.Processes, w *watchedPart, now time.Time) []Gauge {
-	if w.group != nil {
-		cpu, err := w.group.cpu(l.buf)
-		// A task that hasn't run uses no more than before. It may use less, as when closed connections expire.
-		if err == nil && cpu == w.cpu && !w.hadGauge {
-			return nil
-		}
-		w.cpu = cpu
+	cpus, isCPUKnown := w.measureCPUs(l.buf, now)
+	// A task that hasn't run uses no more than before. It may use less, as when closed connections expire.
+	if isCPUKnown && cpus == 0 && !w.hadGauge {
+		return nil
 	}
 	l.hasTaskRun = true
 	all := l.readProcesses(p, w)
+	if isCPUKnown {
+		quota := Gauge{Resource: api.LimitCPUQuota, Used: uint64(math.Round(1000 * cpus)), Max: w.group.cpuQuota(l.buf)}
+		all = appendIfHigh(all, quota)
+	}
 	isContainer := p.Reaper == 0 // a process task has the mounts and the network of its host
 	if isContainer {
 		all = append(all, l.readTmpfs(l.folderOf(p.PID), func(string) bool { return true })...)
@@ -109,4 +113,22 @@ func (l *Limits) readPart(p task.Processes, w *watchedPart, now time.Time) []Gau
 	}
 	w.hadGauge = len(all) > 0
 	return all
+}
+
+// measureCPUs returns how many CPUs a part has used since the last call. That takes a cgroup, and an earlier call.
+func (w *watchedPart) measureCPUs(buf []byte, now time.Time) (cpus float64, isKnown bool) {
+	if w.group == nil {
+		return 0, false
+	}
+	cpu, err := w.group.cpu(buf)
+	if err != nil {
+		return 0, false
+	}
+	isKnown = !w.readAt.IsZero() && now.After(w.readAt) && cpu >= w.cpu
+	if isKnown {
+		cpus = (cpu - w.cpu) / now.Sub(w.readAt).Seconds()
+	}
+	w.cpu = cpu
+	w.readAt = now
+	return cpus, isKnown
 }

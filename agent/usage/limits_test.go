@@ -155,3 +155,26 @@ func TestWritableTmpfs(t *testing.T) {
 8 1 0:7 / /data rw - nfs4 server:/data rw
 `))
 }
+
+// The files are those in the kernel's Documentation/admin-guide/cgroup-v2.rst and scheduler/sched-bwc.rst.
+func TestATaskAtItsCPUQuota(t *testing.T) {
+	k := newFakeKernel(t)
+	use := func(cpus float64) []Gauge {
+		k.cpu += int(cpus * 15e6)
+		k.run()
+		return k.read()["t"]
+	}
+	k.write("cgroup/c/cpu.max", "10000 100000\n")
+	require.Empty(t, use(500), "what it has used before the first reading says nothing")
+	require.Equal(t, []Gauge{{api.LimitCPUQuota, "", 95, 100}}, use(0.095))
+	require.Empty(t, use(0.05))
+	k.write("cgroup/c/cpu.max", "max 100000\n")
+	require.Empty(t, use(2))
+
+	legacy := &group{folders: map[string]string{"cpu": k.dir + "/cpu"}}
+	k.write("cpu/cpu.cfs_period_us", "50000\n")
+	for quota, want := range map[string]uint64{"-1\n": 0, "75000\n": 1500} {
+		k.write("cpu/cpu.cfs_quota_us", quota)
+		require.Equal(t, want, legacy.cpuQuota(make([]byte, bufferSize)))
+	}
+}

@@ -5413,9 +5413,13 @@ type Finding struct {
 	Peer  string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"` // name of the other node, if the check involves one
 	// node | clock | relay | mesh | packets | networks | names | ports | dns | overlay | firewall | outside | resolvers
 	// | links
-	What          string `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`
-	Ok            bool   `protobuf:"varint,4,opt,name=ok,proto3" json:"ok,omitempty"`
-	Text          string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"` // the observation, or the problem and how to fix it
+	What string `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`
+	Ok   bool   `protobuf:"varint,4,opt,name=ok,proto3" json:"ok,omitempty"`
+	Text string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"` // the observation, or the problem and how to fix it
+	// The check has passed, but has found something that is only right if an operator has meant it.
+	Note bool `protobuf:"varint,6,opt,name=note,proto3" json:"note,omitempty"`
+	// Of links: the ids of the services that have a task which the fault cuts off.
+	Services      []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5483,6 +5487,20 @@ func (x *Finding) GetText() string {
 		return x.Text
 	}
 	return ""
+}
+
+func (x *Finding) GetNote() bool {
+	if x != nil {
+		return x.Note
+	}
+	return false
+}
+
+func (x *Finding) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
 }
 
 // TaskFile is a secret or a config, with its content.
@@ -6806,13 +6824,15 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\aseconds\x18\x04 \x01(\x01R\aseconds\":\n" +
 	"\n" +
 	"CheckQuery\x12,\n" +
-	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"i\n" +
+	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"\xad\x01\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
 	"\x04what\x18\x03 \x01(\tR\x04what\x12\x0e\n" +
 	"\x02ok\x18\x04 \x01(\bR\x02ok\x12\x12\n" +
-	"\x04text\x18\x05 \x01(\tR\x04text\"\xd2\x02\n" +
+	"\x04text\x18\x05 \x01(\tR\x04text\x12\x1c\n" +
+	"\x04note\x18\x06 \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x04note\x12$\n" +
+	"\bservices\x18\a \x03(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bservices\"\xd2\x02\n" +
 	"\bTaskFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +

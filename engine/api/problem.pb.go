@@ -186,9 +186,9 @@ func (x *Symptom) GetLimit() *Limit {
 type Limit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// open_files | user_processes | local_ports | tmpfs_bytes | tmpfs_inodes | process_ids | threads |
-	// tracked_connections | inotify_instances | inotify_watches
+	// tracked_connections | inotify_instances | inotify_watches | cpu_quota
 	Resource string `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	Max      uint64 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
+	Max      uint64 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"` // of cpu_quota: in thousandths of a CPU
 	// What it applies to: the path of a tmpfs, the id of a user, or the destination for which local ports are used.
 	Of            string `protobuf:"bytes,3,opt,name=of,proto3" json:"of,omitempty"`
 	Reached       bool   `protobuf:"varint,4,opt,name=reached,proto3" json:"reached,omitempty"` // next to nothing is left

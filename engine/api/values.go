@@ -621,6 +621,7 @@ const (
 	LimitConnections      = "tracked_connections"
 	LimitInotifyInstances = "inotify_instances"
 	LimitInotifyWatches   = "inotify_watches"
+	LimitCPUQuota         = "cpu_quota"
 )
 
 // Kinds of a Consumer.

@@ -27,7 +27,7 @@ type Admission struct {
 
 	stale wake.Signal // another program may have removed rules
 
-	natListings sync.Map // the natListing that ReadNAT has read last, by backend
+	listings sync.Map // the listing that was read last, by listingKey
 
 	mu     sync.Mutex   // never held while waiting for a firewall
 	want   *api.Inbound // nil before the first Admit: the rules of the previous agent process stay

@@ -7,12 +7,7 @@ import (
 )
 
 // NAT holds the rules of the table nat, for each backend of iptables that has one.
-type NAT []natListing
-
-type natListing struct {
-	program, revision string
-	chains            map[string][]string
-}
+type NAT []listing
 
 // Diversion is a rule that is certain to change the destination of a packet that arrives at this host.
 type Diversion struct {
@@ -22,34 +17,8 @@ type Diversion struct {
 	Port    uint32 // the new port, or the first of a range
 }
 
-// ReadNAT returns the current rules. It only runs iptables if they have changed since the last call.
-func (a *Admission) ReadNAT(ctx context.Context) (all NAT) {
-	for _, b := range backends {
-		revision, _ := b.revision("nat")
-		if revision == "" {
-			continue // it isn't in use, and listing its rules would create its table
-		}
-		cached, _ := a.natListings.Load(b.program)
-		listing, _ := cached.(natListing)
-		if listing.revision != revision {
-			listing = b.listNAT(ctx, revision)
-			if ctx.Err() == nil { // only a failure that was caused by the deadline is worth another try
-				a.natListings.Store(b.program, listing)
-			}
-		}
-		all = append(all, listing)
-	}
-	return all
-}
-
-func (b backend) listNAT(ctx context.Context, revision string) natListing {
-	listing := natListing{program: b.find(ctx), revision: revision}
-	if listing.program != "" {
-		listed, _ := run(ctx, "", listing.program, "--wait", "-t", "nat", "-S") // unreadable rules explain nothing
-		listing.chains = rulesByChain(listed)
-	}
-	return listing
-}
+// ReadNAT returns the current rules.
+func (a *Admission) ReadNAT(ctx context.Context) NAT { return a.list(ctx, "nat") }
 
 // FindDiversion returns the rule that diverts a packet, whichever client has sent it.
 func (n NAT) FindDiversion(p Packet) (d Diversion, isDiverted bool) {

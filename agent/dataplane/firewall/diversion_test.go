@@ -18,7 +18,7 @@ func TestFindDiversion(t *testing.T) {
 	)
 	client := Packet{In: "eth0", To: netip.MustParseAddr("10.0.0.2"), IsForHost: true, Port: 8008}
 	find := func(listed string) (Diversion, bool) {
-		return NAT{{chains: rulesByChain(listed)}}.FindDiversion(client)
+		return NAT{parseListing(listed)}.FindDiversion(client)
 	}
 	for rules, want := range map[string]bool{
 		stale: true,

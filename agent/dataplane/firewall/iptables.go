@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // backend is one of the two implementations of iptables. Their rules are separate, and a packet has to pass both.
@@ -29,7 +28,6 @@ var (
 type iptables struct {
 	want     []chain
 	verified map[string]string // the revision at which the chains were found as wanted, by backend
-	listings sync.Map          // the output of `iptables -S` when it last ran, by backend
 }
 
 // sync writes the chains unless they are up to date. It runs iptables only if they or the host's rules have changed.
@@ -76,7 +74,6 @@ func (t *iptables) write(ctx context.Context, b backend, want []chain) (written 
 	if err != nil {
 		return false, err
 	}
-	t.listings.Store(b.program, listed)
 	commands := changes(listed, want)
 	if len(commands) == 0 {
 		return false, nil

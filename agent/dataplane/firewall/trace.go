@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"strings"
 )
 
 // Packet is the first packet of a connection, by default one over TCP that a task opens to another host.
@@ -13,9 +12,10 @@ type Packet struct {
 	From    netip.Addr
 	To      netip.Addr // zero: anywhere outside
 
-	IsForHost bool // To is an address of this host
-	IsUDP     bool
-	Port      uint32 // the destination; 0: unknown
+	IsForHost    bool // To is an address of this host
+	IsFromClient bool // it comes from another host, and not from a task
+	IsUDP        bool
+	Port         uint32 // the destination; 0: unknown
 }
 
 // Drop is a rule or a policy of iptables that may drop a packet. The zero value means that none does.
@@ -30,22 +30,19 @@ type Drop struct {
 // DropPolicy is the Rule of a Drop if no rule decides about the packet.
 const DropPolicy = "-P FORWARD DROP"
 
-// FindDrop returns what drops a packet in the chain FORWARD, or in INPUT if it is for this host. It runs iptables.
-func (a *Admission) FindDrop(ctx context.Context, p Packet) (found Drop) {
-	for _, b := range backends {
-		if revision, _ := b.revision("filter"); revision == "" {
-			continue // it isn't in use, and listing its rules would create its table
-		}
-		program := b.find(ctx)
-		if program == "" {
-			continue
-		}
-		listed, err := run(ctx, "", program, "--wait", "-S")
-		if err != nil {
-			continue // rules that can't be read explain nothing
-		}
-		a.iptables.listings.Store(b.program, listed)
-		drop := trace(listed, p)
+// DropInputPolicy is the same for a packet from a client of this host.
+const DropInputPolicy = "-P INPUT DROP"
+
+// Filter holds the rules of the table filter, for each backend of iptables that has one.
+type Filter []listing
+
+// ReadFilter returns the current rules.
+func (a *Admission) ReadFilter(ctx context.Context) Filter { return a.list(ctx, "filter") }
+
+// FindDrop returns what drops a packet in the chain FORWARD, or in INPUT if it is for this host.
+func (f Filter) FindDrop(p Packet) (found Drop) {
+	for _, l := range f {
+		drop := l.trace(p)
 		if drop.IsCertain {
 			return drop
 		}
@@ -54,14 +51,6 @@ func (a *Admission) FindDrop(ctx context.Context, p Packet) (found Drop) {
 		}
 	}
 	return found
-}
-
-// WasDropping reports whether the rules were certain to drop a packet when they were last listed. It runs no program.
-func (a *Admission) WasDropping(p Packet) bool {
-	return slices.ContainsFunc(backends, func(b backend) bool {
-		listed, isKnown := a.iptables.listings.Load(b.program)
-		return isKnown && trace(listed.(string), p).IsCertain
-	})
 }
 
 // tracer follows a packet through the chains of a table.
@@ -73,28 +62,21 @@ type tracer struct {
 	drop          Drop                // the certain one, or else the first possible one
 }
 
-// trace returns what drops a packet, by the output of `iptables -S`.
-func trace(listed string, p Packet) Drop {
-	t := tracer{packet: p, chains: rulesByChain(listed), stoppers: []string{"DROP", "REJECT"}}
-	if p.IsForHost {
-		t.follow("INPUT", matches) // its policy only applies until orch has restored its own chain
+// trace returns what drops a packet in a table filter.
+func (l listing) trace(p Packet) Drop {
+	t := tracer{packet: p, chains: l.chains, stoppers: []string{"DROP", "REJECT"}}
+	if !p.IsForHost {
+		if !t.follow("FORWARD", matches) && l.dropsByDefault["FORWARD"] {
+			t.noteDrop(Drop{Rule: DropPolicy}, matches)
+		}
 		return t.drop
 	}
-	if !t.follow("FORWARD", matches) && strings.Contains(listed, DropPolicy+"\n") {
-		t.noteDrop(Drop{Rule: DropPolicy}, matches)
+	isDecided := t.follow("INPUT", matches)
+	// For a task's packet, the policy only applies until orch has restored its own chain.
+	if !isDecided && l.dropsByDefault["INPUT"] && p.IsFromClient {
+		t.noteDrop(Drop{Rule: DropInputPolicy}, matches)
 	}
 	return t.drop
-}
-
-func rulesByChain(listed string) map[string][]string {
-	chains := map[string][]string{}
-	for line := range strings.SplitSeq(listed, "\n") {
-		if rest, isRule := strings.CutPrefix(line, "-A "); isRule {
-			chain, _, _ := strings.Cut(rest, " ")
-			chains[chain] = append(chains[chain], line)
-		}
-	}
-	return chains
 }
 
 // follow applies the rules of a chain, and reports whether one has decided about the packet for certain. entered says

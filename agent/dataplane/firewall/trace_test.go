@@ -25,6 +25,30 @@ USER
 -A DOCKER-USER -j RETURN
 `
 
+func trace(listed string, p Packet) Drop { return parseListing(listed).trace(p) }
+
+// The rules are from ufw 0.36, which allows port 22 to everyone, and port 81 to a private network.
+func TestAFirewallThatDeniesByDefault(t *testing.T) {
+	const ufw = `-P INPUT DROP
+-A INPUT -j ufw-before-input
+-A ufw-before-input -i lo -j ACCEPT
+-A ufw-before-input -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
+-A ufw-before-input -m conntrack --ctstate INVALID -j DROP
+-A ufw-before-input -p icmp -m icmp --icmp-type 8 -j ACCEPT
+-A ufw-before-input -j ufw-not-local
+-A ufw-before-input -j ufw-user-input
+-A ufw-not-local -m addrtype --dst-type LOCAL -j RETURN
+-A ufw-not-local -j DROP
+-A ufw-user-input -p tcp -m tcp --dport 22 -j ACCEPT
+-A ufw-user-input -s 10.0.0.0/8 -p tcp -m tcp --dport 81 -j ACCEPT
+`
+	to := func(port uint32) Packet { return Packet{In: "eth0", IsForHost: true, IsFromClient: true, Port: port} }
+	assert.Equal(t, Drop{Rule: DropInputPolicy, IsCertain: true}, trace(ufw, to(80)))
+	assert.Zero(t, trace(ufw, to(22)))
+	assert.False(t, trace(ufw, to(81)).IsCertain, "some clients get through")
+	assert.Zero(t, trace(ufw, Packet{In: "orb1", IsForHost: true, Port: 53}))
+}
+
 func TestTrace(t *testing.T) {
 	toPeer := Packet{
 		In: "orb1", Out: "eth0", From: netip.MustParseAddr("10.200.0.5"), To: netip.MustParseAddr("192.168.1.2"),

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
 )
@@ -103,11 +105,13 @@ func TestPathToTheOwnHost(t *testing.T) {
 	const names = `bridge=$(ip -br link show type bridge | grep -o '^orb[^ ]*')
 		veths=$(ip -br link show master $bridge type veth | cut -d @ -f 1)
 		subnet=$(ip -o route show dev $bridge | cut -d ' ' -f 1)
+		task=$(docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $(docker ps -ql))
 		`
 	for _, c := range []struct{ inject, want string }{
 		{"ip address flush dev $bridge", "their bridge has lost its address"},
 		{"ip link set $bridge down", "their bridge is down"},
 		{"ip route del $subnet", "the route to their bridge is missing"},
+		{`ip neighbour replace $task lladdr 02:00:00:00:00:01 dev $bridge nud permanent`, "permanent ARP entry"},
 		{`ip link set $(echo "$veths" | head -n 1) nomaster`, "has left the bridge"},
 		{`ip link set $(echo "$veths" | tail -n 1) down`, "on the host is down"},
 	} {
@@ -139,7 +143,7 @@ func TestPathToTheOwnHost(t *testing.T) {
 	w.checkSays(h, true, healthy)
 }
 
-// TestDivertedPort: a NAT rule takes the clients of a published port.
+// TestDivertedPort: a rule drops the clients of a published port, or a NAT rule takes them.
 func TestDivertedPort(t *testing.T) {
 	t.Parallel()
 	w, h := newSingleNode(t)
@@ -147,6 +151,9 @@ func TestDivertedPort(t *testing.T) {
 	const healthy = "listening on all published ports"
 	w.shellOn(h, `iptables -t nat -I PREROUTING -d 192.0.2.7 -p tcp --dport 8008 -j DNAT --to 172.17.0.99:80
 		iptables -I INPUT -p tcp --dport 8008 -j DROP`)
+	w.checkSays(h, true, "firewall note the host's firewall stops all clients of port 8008 at "+h.Addr)
+	require.Contains(t, w.Orch(h, "doctor"), "`-A INPUT -p tcp -m tcp --dport 8008 -j DROP`")
+	w.shellOn(h, "iptables -I INPUT -p tcp -s 192.0.2.0/24 --dport 8008 -j ACCEPT")
 	w.checkSays(h, true, healthy)
 	w.shellOn(h, "iptables -t nat -I PREROUTING -p tcp --dport 8008 -j DNAT --to 172.17.0.99:80")
 	const rule = "-A PREROUTING -p tcp -m tcp --dport 8008 -j DNAT --to-destination 172.17.0.99:80"

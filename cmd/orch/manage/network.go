@@ -93,7 +93,7 @@ from inside a task and sends an MTU-sized frame to tasks on the other nodes.
 It connects from that task to another node's host, to test the path to the
 outside, and reports DNS servers of the host that have stopped answering.
 Exits with 0 if all checks pass, and with 1 if any fail; each failed check shows
-the cause and what to do.`,
+the cause and what to do. A port that the host's firewall closes is only a note.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		r, err := clients.Call(cmd.Context(), client.CheckNetworks, &api.CheckNetworksRequest{From: from})
@@ -107,6 +107,8 @@ the cause and what to do.`,
 			if !f.Ok {
 				mark = "WRONG"
 				wrong++
+			} else if f.Note {
+				mark = "note"
 			}
 			t.Add(f.Node, f.Peer, f.What, mark, f.Text)
 		}

@@ -12,6 +12,9 @@ import (
 	"orch/internal/bytesize"
 )
 
+// CodeCPUThrottled is the code of the problem of a service whose tasks use all the CPU time that they may.
+const CodeCPUThrottled = "cpu_throttled"
+
 // limitProblems returns one problem for each resource among symptoms of one kind. If the tasks differ in more than
 // that, as in the path of a tmpfs, it describes the first in that order.
 func limitProblems(svc *api.Service, symptoms []*api.Symptom) (all []*api.ServiceProblem) {
@@ -24,7 +27,14 @@ func limitProblems(svc *api.Service, symptoms []*api.Symptom) (all []*api.Servic
 			return cmp.Compare(a.Limit.GetOf(), b.Limit.GetOf())
 		})
 		differs := func(s *api.Symptom) bool { return !proto.Equal(s.Limit, first.Limit) }
-		all = append(all, TaskProblem(svc, slices.DeleteFunc(byResource[resource], differs)...))
+		problem := TaskProblem(svc, slices.DeleteFunc(byResource[resource], differs)...)
+		if resource == api.LimitCPUQuota {
+			if svc.Spec.GetMode() == api.ModeJob && declaresCPUQuota(svc, first.Limit) {
+				continue // a job is meant to work as fast as it may
+			}
+			problem.Code = CodeCPUThrottled
+		}
+		all = append(all, problem)
 	}
 	return all
 }
@@ -60,6 +70,14 @@ func describeLimit(svc *api.Service, l *api.Limit, tasks string) (text, advice s
 	case api.LimitTmpfsInodes:
 		text = fmt.Sprintf("files in %s of %s use %s its %d inodes", l.Of, tasks, uses, l.Max)
 		return text, enlargeTmpfs(svc, l.Of, "raise nr_inodes in the `options` of its tmpfs()", "")
+	case api.LimitCPUQuota:
+		cpus := float64(l.Max) / 1000
+		text = fmt.Sprintf("the kernel slows down %s, which may only use %g CPUs", tasks, cpus)
+		if !declaresCPUQuota(svc, l) {
+			return text, "its playbook doesn't set that limit, so something on its host has, such as " +
+				"`docker update`; to remove it, run `orch service restart " + svc.Id + "`"
+		}
+		return text, "unless that is what you want, raise `cpus_limit` in its resources()"
 	case api.LimitProcessIDs, api.LimitThreads, api.LimitConnections, api.LimitInotifyInstances,
 		api.LimitInotifyWatches: // only hosts have these
 	}
@@ -68,7 +86,15 @@ func describeLimit(svc *api.Service, l *api.Limit, tasks string) (text, advice s
 	return text, "read `orch logs " + svc.Id + "`"
 }
 
-// raiseUlimit returns how to raise a limit of each process. A process task inherits those of orch.
+// declaresCPUQuota reports whether a service's task or one of its sidecars declares this quota.
+func declaresCPUQuota(svc *api.Service, quota *api.Limit) bool {
+	hasQuota := func(t *api.TaskSpec) bool { return uint64(t.GetResources().GetCpusLimitMilli()) == quota.Max }
+	task := svc.Spec.GetTask()
+	isOfSidecar := slices.ContainsFunc(task.GetSidecars(), func(s *api.Sidecar) bool { return hasQuota(s.Task) })
+	return hasQuota(task) || isOfSidecar
+}
+
+// raiseUlimit returns how to raise a limit of each process. A process task inherits orch's own limits.
 func raiseUlimit(svc *api.Service, name, systemdName string) string {
 	if svc.Spec.GetTask().GetRuntime() == api.RuntimeProcess {
 		return "raise the limit in its command with `ulimit`, or for orch on its host (with systemd: " +

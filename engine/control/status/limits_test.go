@@ -30,3 +30,23 @@ func TestLimitProblems(t *testing.T) {
 		require.Regexp(t, want, TaskProblem(svc, full("1", api.LimitTmpfsBytes, path)).Advice)
 	}
 }
+
+func TestAThrottledTask(t *testing.T) {
+	svc := &api.Service{Id: "app/web", Spec: &api.ServiceSpec{
+		Task: &api.TaskSpec{Resources: &api.Resources{CpusLimitMilli: 500}},
+	}}
+	at := func(quota uint64) []*api.ServiceProblem {
+		limit := &api.Limit{Resource: api.LimitCPUQuota, Max: quota}
+		return limitProblems(svc, []*api.Symptom{{Kind: api.SymptomLimitNear, Task: "app/web.1#1", Limit: limit}})
+	}
+	declared := at(500)[0]
+	require.Equal(t, CodeCPUThrottled, declared.Code)
+	require.True(t, declared.Note)
+	require.Equal(t, "the kernel slows down web.1, which may only use 0.5 CPUs", declared.Text)
+	require.Contains(t, declared.Advice, "raise `cpus_limit`")
+	require.Contains(t, at(10)[0].Advice, "orch service restart app/web")
+
+	svc.Spec.Mode = api.ModeJob
+	require.Empty(t, at(500))
+	require.NotEmpty(t, at(10))
+}

@@ -179,7 +179,7 @@ func Images(ctx context.Context, c Cluster) ([]*api.ListedImage, error) {
 	return r.Images, err
 }
 
-// Networks returns the findings of `orch network check` that aren't ok, from some nodes or, without any, from all.
+// Networks returns the failures and notes of `orch network check`, from some nodes or, without any, from all.
 func Networks(ctx context.Context, c Cluster, from []string) ([]*api.Finding, error) {
 	if len(from) == 0 {
 		from = []string{""} // a single request without a node asks all of them
@@ -189,7 +189,7 @@ func Networks(ctx context.Context, c Cluster, from []string) ([]*api.Finding, er
 	for i, node := range from {
 		work.Go(func() error {
 			r, err := call(ctx, c.CheckNetworks, &api.CheckNetworksRequest{From: node})
-			found[i] = slices.DeleteFunc(r.Findings, (*api.Finding).GetOk)
+			found[i] = slices.DeleteFunc(r.Findings, func(f *api.Finding) bool { return f.Ok && !f.Note })
 			return err
 		})
 	}

@@ -23,7 +23,7 @@ const (
 
 // nodeChecks is the evidence that only nodes have.
 type nodeChecks struct {
-	network  []*api.Finding // the checks that have failed
+	network  []*api.Finding // the checks that have failed, and the notes
 	images   []*api.ListedImage
 	revision int // changes with anything that may be a problem
 }
@@ -36,23 +36,28 @@ func (l *Loop) checkNodes(ctx context.Context, report func(nodeChecks)) {
 	for round := 0; wake.Sleep(ctx, pause); round++ {
 		v := l.Store.View()
 		nodes := v.Nodes()
-		wasClean := checks.isClean(v)
+		before := checks
 		checks.updateNetwork(ctx, l.Cluster, v, checks.nodesToAsk(v, round))
 		checks.updateImages(ctx, l.Cluster, v, round)
 		// A new revision causes an examination (see fingerprint). Only a clean round after a clean round needs none.
-		if !wasClean || !checks.isClean(v) {
+		// Notes may stay for good, so they only count when they change.
+		if !before.isClean(v) || !checks.isClean(v) || len(before.network) != len(checks.network) {
 			checks.revision++
 		}
 		report(checks)
 
 		pause = max(checkInterval, time.Duration(len(nodes))*pausePerNode)
-		if len(checks.network) > 0 {
+		if checks.hasFailure() {
 			pause = checkInterval // a failure must be seen again before it counts as having lasted
 		}
 	}
 }
 
-func (c *nodeChecks) isClean(v state.View) bool { return len(c.network) == 0 && !c.lacksImageCopy(v) }
+func (c *nodeChecks) isClean(v state.View) bool { return !c.hasFailure() && !c.lacksImageCopy(v) }
+
+func (c *nodeChecks) hasFailure() bool {
+	return slices.ContainsFunc(c.network, func(f *api.Finding) bool { return !f.Ok })
+}
 
 func (c *nodeChecks) lacksImageCopy(v state.View) bool {
 	return slices.ContainsFunc(c.images, func(i *api.ListedImage) bool { return len(i.Engines) < len(v.Engines()) })
@@ -62,11 +67,13 @@ func (c *nodeChecks) lacksImageCopy(v state.View) bool {
 // those with an acknowledged failure that this leader hasn't seen, and those whose turn it is.
 func (c *nodeChecks) nodesToAsk(v state.View, round int) (names []string) {
 	for _, failure := range c.network {
-		if len(names) < checkedNodes && !slices.Contains(names, failure.Node) {
+		if !failure.Ok && len(names) < checkedNodes && !slices.Contains(names, failure.Node) {
 			names = append(names, failure.Node)
 		}
 	}
-	for _, name := range acknowledgedSubjects(v, problem.CodeNetworkFailing) {
+	acknowledged := slices.Concat(
+		acknowledgedSubjects(v, problem.CodeNetworkFailing), acknowledgedSubjects(v, problem.CodePortBlocked))
+	for _, name := range acknowledged {
 		isSeen := slices.ContainsFunc(c.network, func(failure *api.Finding) bool { return failure.Node == name })
 		if !isSeen && !slices.Contains(names, name) {
 			names = append(names, name)

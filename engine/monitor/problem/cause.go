@@ -41,9 +41,12 @@ func fold(all []Finding) (folded []Finding) {
 func indexCauses(all []Finding) map[Subject]int {
 	index := map[Subject]int{}
 	for i, f := range all {
-		other, exists := index[f.Subject]
-		if f.isCause && (!exists || f.Severity > all[other].Severity) {
-			index[f.Subject] = i
+		if f.explains == (Subject{}) {
+			continue
+		}
+		other, exists := index[f.explains]
+		if !exists || f.Severity > all[other].Severity {
+			index[f.explains] = i
 		}
 	}
 	return index

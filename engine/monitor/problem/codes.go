@@ -31,6 +31,7 @@ const (
 	CodeMemoryShort           Code = "memory_short" // of a node or a service
 	CodeCPUSaturated          Code = "cpu_saturated"
 	CodePortClosed            Code = "port_taken"
+	CodePortBlocked           Code = "port_blocked"
 	CodeNetworkFailing        Code = "network_failing"
 	CodeCertificateNotRenewed Code = "certificate_not_renewed" // of a node or a route
 	CodeDrainBlocked          Code = "drain_blocked"
@@ -62,6 +63,7 @@ const (
 	CodeTaskRestarting   Code = status.CodeRestarting
 	CodeLimitNear        Code = api.SymptomLimitNear // this and the next may also be about a node
 	CodeLimitReached     Code = api.SymptomLimitReached
+	CodeCPUThrottled     Code = status.CodeCPUThrottled
 	CodeJobOverdue       Code = status.CodeJobOverdue
 	CodeDataKept         Code = status.CodeDataKept
 	CodeImageFilesHidden Code = status.CodeImageFilesHidden

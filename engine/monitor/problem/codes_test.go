@@ -22,7 +22,7 @@ func TestCodesAreDocumented(t *testing.T) {
 	codes := slices.Concat(matches("codes.go", `Code = "(\w+)"`),
 		matches("../../api/values.go", `Symptom\w+ += "(\w+)"`),
 		[]string{string(CodeTaskRestarting), string(CodeDataKept), string(CodeImageFilesHidden),
-			string(CodeJobOverdue)})
+			string(CodeJobOverdue), string(CodeCPUThrottled)})
 	slices.Sort(codes)
 	require.Equal(t, codes, matches("../../../docs/reference/problems.md", "(?m)^\\| `([a-z]+_[a-z_]+)` \\|"))
 }

@@ -23,7 +23,7 @@ type Evidence struct {
 	Stacks   []*api.StackStatus
 	Routes   []*api.RouteStatus
 	Webhooks []*api.Webhook
-	Network  []*api.Finding      // the checks that have failed
+	Network  []*api.Finding      // the checks that have failed, and the notes
 	Volumes  []*api.VolumeStatus // with their rows
 	Backups  []*api.BackupStatus
 	Images   []*api.ListedImage

@@ -38,6 +38,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	ev.examineWebhooks(add)
 	all = slices.Insert(all, endOfNodes, ev.stoppedNodes(all)...)
 	ev.markAcknowledged(all)
+	ev.blameNetwork(all)
 	return fold(all)
 }
 

@@ -31,7 +31,7 @@ type Finding struct {
 	// Acknowledgement is set if an operator has acknowledged the problem, and it hasn't changed since.
 	Acknowledgement *api.Acknowledgement
 
-	isCause      bool    // findings that name its subject as their cause are folded into it; see fold
+	explains     Subject // findings that name this as their cause are folded into it; see fold
 	hasNoEvent   bool    // it is only listed: another finding's event tells the same, or it isn't urgent
 	cause        Subject // the node or service whose outage explains this finding, if any
 	usedBy       Subject // a service that uses the volume; see regroup
@@ -143,8 +143,10 @@ func (f Finding) plannedIf(isPlanned bool) Finding {
 	return f
 }
 
-func (f Finding) asCause() Finding {
-	f.isCause = true
+func (f Finding) asCause() Finding { return f.asCauseFor(f.Subject) }
+
+func (f Finding) asCauseFor(cause Subject) Finding {
+	f.explains = cause
 	return f
 }
 

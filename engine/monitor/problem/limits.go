@@ -56,7 +56,7 @@ func describeHostLimit(l *api.Limit) (what, advice string) {
 	case api.LimitTmpfsInodes:
 		return fmt.Sprintf("the %d inodes of %s", l.Max, l.Of),
 			fmt.Sprintf("on its host, delete files there, or run `mount -o remount,nr_inodes=%d %s`", 2*l.Max, l.Of)
-	case api.LimitUserProcesses: // only tasks have it
+	case api.LimitUserProcesses, api.LimitCPUQuota: // only tasks have these
 	}
 	// A newer agent may know more resources.
 	return fmt.Sprintf("its limit of %d on %s", l.Max, l.Resource), "raise that limit on its host"

@@ -2,8 +2,10 @@ package problem
 
 import (
 	"fmt"
+	"slices"
 
 	"orch/engine/api"
+	"orch/internal/prose"
 )
 
 // examineNetworks adds one problem for each node and kind of check that failed there.
@@ -29,6 +31,10 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		if !isNetworkProblem(f, nodes) {
 			continue
 		}
+		if f.Note {
+			add(blockedPortFinding(f))
+			continue
+		}
 		// Tasks that are cut off on their own node don't reply to other nodes either. Only their node knows why.
 		if f.What == api.CheckOverlay && hasBrokenLinks[f.Peer] {
 			continue
@@ -52,8 +58,64 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
 		found.part = f.What
 		found.failedChecks = count[kind{f.Node, f.What}]
+		if f.What == api.CheckLinks {
+			found = found.asCauseFor(linksOf(f.Node))
+		}
 		add(found)
 	}
+}
+
+func blockedPortFinding(check *api.Finding) Finding {
+	f := subject(KindNode, check.Node).finding(CodePortBlocked, check.Text,
+		"once you have changed the firewall, run `orch network check --from "+check.Node+"`")
+	f.Severity = Note
+	return f
+}
+
+// linksOf returns the cause of findings about services whose tasks are cut off on a node. It isn't the node itself,
+// because the fault doesn't explain what a node that is down would.
+func linksOf(node string) Subject { return Subject{Kind: "links", ID: node} }
+
+// networkSymptoms are the findings about a service that a fault of the network can cause.
+var networkSymptoms = []Code{
+	CodeServiceUnready, CodeServiceFailing, CodeNotListening, CodeRequestsFailing, CodeRequestsWorse,
+	CodeTaskRestarting,
+}
+
+// blameNetwork keeps an operator from treating services while the network is at fault. It changes the findings.
+func (ev *Evidence) blameNetwork(all []Finding) {
+	var faultyNodes []string
+	for _, f := range all {
+		if f.Code == CodeNetworkFailing && f.Acknowledgement == nil && !slices.Contains(faultyNodes, f.Subject.ID) {
+			faultyNodes = append(faultyNodes, f.Subject.ID)
+		}
+	}
+	if len(faultyNodes) == 0 {
+		return
+	}
+	for i, f := range all {
+		hasOtherCause := f.cause != Subject{}
+		if hasOtherCause || !slices.Contains(networkSymptoms, f.Code) {
+			continue
+		}
+		// Nothing shows whether this service needs what is broken, so it keeps its own finding and advice.
+		all[i].Advice = fmt.Sprintf("first fix the network of %s, which may be the cause; if this remains, %s",
+			prose.FirstFew(faultyNodes), f.Advice)
+		all[i].See = Subject{} // a link can't replace this advice
+		if node := ev.nodeThatCutsOff(f.Subject.ID); node != "" {
+			all[i].cause = linksOf(node)
+		}
+	}
+}
+
+// nodeThatCutsOff returns a node on which a task of a service has broken links, or "".
+func (ev *Evidence) nodeThatCutsOff(service string) string {
+	for _, f := range ev.Network {
+		if slices.Contains(f.Services, service) {
+			return f.Node
+		}
+	}
+	return ""
 }
 
 // isNetworkProblem reports whether a failed check is an outage that the doctor doesn't report in another way.

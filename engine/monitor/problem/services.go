@@ -70,7 +70,8 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 		f.Severity = Warning
 	case symptom.Note: // there is no sign that clients fail because of it
 		f.Severity = Note
-		f.Planned = f.Code == CodeNotListening // its program may be slow to start
+		f.Planned = f.Code == CodeNotListening    // its program may be slow to start
+		f.hasNoEvent = f.Code == CodeCPUThrottled // a limit is often meant to slow a service down
 	default:
 		f = f.critical().asCause()
 		if f.Code == CodeTaskRestarting && symptom.Since != nil {

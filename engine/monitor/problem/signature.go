@@ -58,7 +58,7 @@ func (ev *Evidence) occurrenceOf(f Finding) string {
 		return f.Group // it lacks the details, such as the id of the process that holds the port
 	case CodeDiskFull:
 		return cmp.Or(f.disk, f.Problem) // a shortage's text has figures
-	case CodeServiceConflict:
+	case CodeServiceConflict, CodePortBlocked:
 		return f.Problem // a number in it is a port, or part of a name
 	case CodeTaskWarning, CodeServiceWarning, CodeEngineUnfit, CodeImageMissing, CodeAuthStopped, CodeInMaintenance,
 		CodeVolumeUnusable, CodeLimitNear, CodeLimitReached:

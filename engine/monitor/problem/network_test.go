@@ -1,0 +1,50 @@
+package problem
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+)
+
+func withFailingRequests() *Evidence {
+	ev := healthy()
+	ev.Stacks[0].Services[0].Problems = []*api.ServiceProblem{
+		{Service: "web", Code: api.SymptomRequestsFailing, Text: "all fail", Advice: "run `orch rollback shop`"},
+	}
+	return ev
+}
+
+func TestATaskThatIsCutOffIsOneFinding(t *testing.T) {
+	ev := withFailingRequests()
+	ev.Network = []*api.Finding{{Node: "b", What: api.CheckLinks, Text: "no bridge", Services: []string{"shop/web"}}}
+	all := ev.Examine()
+	require.Equal(t, []string{"node b"}, abouts(all))
+	require.Equal(t, Critical, all[0].Severity)
+	require.Equal(t, []string{"service shop/web"}, abouts(all[0].Consequences))
+}
+
+func TestAnotherFaultOfTheNetworkIsOnlySuspected(t *testing.T) {
+	for _, check := range []*api.Finding{
+		{Node: "b", What: api.CheckLinks, Services: []string{"shop/db"}},
+		{Node: "b", Peer: "a", What: api.CheckOverlay},
+	} {
+		ev := withFailingRequests()
+		ev.Network = []*api.Finding{check}
+		all := ev.Examine()
+		require.Equal(t, []string{"node b", "service shop/web"}, abouts(all))
+		const want = "first fix the network of b, which may be the cause; if this remains, run `orch rollback shop`"
+		require.Equal(t, want, all[1].Advice)
+	}
+}
+
+func TestABlockedPortIsANoteThatExplainsNothing(t *testing.T) {
+	ev := withFailingRequests()
+	ev.Network = []*api.Finding{{Node: "b", What: api.CheckFirewall, Ok: true, Note: true, Text: "port 80"}}
+	all := ev.Examine()
+	require.Len(t, all, 2)
+	require.Equal(t, CodePortBlocked, all[0].Code)
+	require.Equal(t, Note, all[0].Severity)
+	require.Equal(t, "run `orch rollback shop`", all[1].Advice)
+}
