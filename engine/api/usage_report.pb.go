@@ -357,8 +357,11 @@ type ServicePoint struct {
 	NodeFailuresPeak   float32 `protobuf:"fixed32,16,opt,name=node_failures_peak,json=nodeFailuresPeak,proto3" json:"node_failures_peak,omitempty"`
 	LatencyP95Seconds  float32 `protobuf:"fixed32,17,opt,name=latency_p95_seconds,json=latencyP95Seconds,proto3" json:"latency_p95_seconds,omitempty"`    // 0: no latency was measured
 	LatencyPeakSeconds float32 `protobuf:"fixed32,18,opt,name=latency_peak_seconds,json=latencyPeakSeconds,proto3" json:"latency_peak_seconds,omitempty"` // the highest 95th percentile of five minutes on a single node
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The memory limit of one task, with the limits of its sidecars. It is 0 if a task had none, if the tasks had
+	// different ones, or if no kept release has their version. Only the points of single steps have it.
+	TaskMemoryLimit uint64 `protobuf:"varint,19,opt,name=task_memory_limit,json=taskMemoryLimit,proto3" json:"task_memory_limit,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ServicePoint) Reset() {
@@ -517,6 +520,13 @@ func (x *ServicePoint) GetLatencyPeakSeconds() float32 {
 	return 0
 }
 
+func (x *ServicePoint) GetTaskMemoryLimit() uint64 {
+	if x != nil {
+		return x.TaskMemoryLimit
+	}
+	return 0
+}
+
 // VersionSummary is what one version of a service has used and served, in the steps in which it was active.
 type VersionSummary struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -659,7 +669,7 @@ var File_engine_api_usage_report_proto protoreflect.FileDescriptor
 
 const file_engine_api_usage_report_proto_rawDesc = "" +
 	"\n" +
-	"\x1dengine/api/usage_report.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1eengine/api/usage_history.proto\"\xa3\x01\n" +
+	"\x1dengine/api/usage_report.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x1eengine/api/usage_history.proto\"\xa3\x01\n" +
 	"\x11GetHistoryRequest\x12-\n" +
 	"\x04last\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x04last\x12\x1b\n" +
 	"\tmax_steps\x18\x02 \x01(\rR\bmaxSteps\x12\x14\n" +
@@ -691,7 +701,7 @@ const file_engine_api_usage_report_proto_rawDesc = "" +
 	"\x06points\x18\x02 \x03(\v2\x15.orch.v1.ServicePointR\x06points\x12+\n" +
 	"\x05total\x18\x03 \x01(\v2\x15.orch.v1.ServicePointR\x05total\x123\n" +
 	"\bversions\x18\x04 \x03(\v2\x17.orch.v1.VersionSummaryR\bversions\x12*\n" +
-	"\x05marks\x18\x05 \x03(\v2\x14.orch.v1.HistoryMarkR\x05marks\"\x92\x05\n" +
+	"\x05marks\x18\x05 \x03(\v2\x14.orch.v1.HistoryMarkR\x05marks\"\xc4\x05\n" +
 	"\fServicePoint\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\rR\x04step\x12\x18\n" +
 	"\apartial\x18\x02 \x01(\bR\apartial\x12\x14\n" +
@@ -712,7 +722,8 @@ const file_engine_api_usage_report_proto_rawDesc = "" +
 	"\x12node_requests_peak\x18\x0f \x01(\x02R\x10nodeRequestsPeak\x12,\n" +
 	"\x12node_failures_peak\x18\x10 \x01(\x02R\x10nodeFailuresPeak\x12.\n" +
 	"\x13latency_p95_seconds\x18\x11 \x01(\x02R\x11latencyP95Seconds\x120\n" +
-	"\x14latency_peak_seconds\x18\x12 \x01(\x02R\x12latencyPeakSeconds\"\x8e\x01\n" +
+	"\x14latency_peak_seconds\x18\x12 \x01(\x02R\x12latencyPeakSeconds\x120\n" +
+	"\x11task_memory_limit\x18\x13 \x01(\x04B\x04\x88\xb5\x18\x0eR\x0ftaskMemoryLimit\"\x8e\x01\n" +
 	"\x0eVersionSummary\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12+\n" +
@@ -779,6 +790,7 @@ func file_engine_api_usage_report_proto_init() {
 	if File_engine_api_usage_report_proto != nil {
 		return
 	}
+	file_engine_api_since_proto_init()
 	file_engine_api_usage_history_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -18,6 +18,18 @@ func Reserved(t *api.TaskSpec) (cpusMilli, memory int64) {
 	return cpusMilli, memory
 }
 
+// MemoryLimit returns the most bytes of memory that a task may use with its sidecars, or 0 if any of them has no limit.
+func MemoryLimit(t *api.TaskSpec) (total uint64) {
+	for _, part := range append(sidecarTasks(t), t) {
+		limit := part.GetResources().GetMemoryLimit()
+		if limit <= 0 {
+			return 0
+		}
+		total += uint64(limit)
+	}
+	return total
+}
+
 // GPUs returns how many GPUs a task reserves, with its sidecars, and whether it needs a node that has any: with "all",
 // it shares them with others.
 func GPUs(t *api.TaskSpec) (reserved int, needsGPU bool) {

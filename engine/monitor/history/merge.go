@@ -84,6 +84,9 @@ func (m *Merger) Add(node *api.Node, answer *api.NodeHistory) {
 	isInvolved := m.selection.WithHosts
 	for _, version := range answer.Versions {
 		if sums := m.services[version.Service]; sums != nil {
+			if sums.limits == nil {
+				sums.limits = memoryLimits(m.view, sums.service)
+			}
 			sums.add(version, c)
 			isInvolved = true
 		}

@@ -32,16 +32,19 @@ func shop(limit int64, sidecars ...*api.Sidecar) *api.StackSpec {
 	return &api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{web}}
 }
 
-// deployed returns a cluster in which a stack was deployed long ago.
-func deployed(t *testing.T, stack *api.StackSpec) state.View {
+// deployed returns a cluster in which the releases of a stack were deployed long ago.
+func deployed(t *testing.T, releases ...*api.StackSpec) state.View {
 	s := state.New()
-	require.NoError(t, s.Apply(1, &api.Command{
-		Version: state.CommandSet, Time: timestamppb.New(longAgo),
-		Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
-			Release:  &api.Release{Stack: stack.Name, Spec: stack},
-			Versions: map[string]string{"web": spec.Version(stack.Services[0].Task)},
-		}},
-	}).Err)
+	for i, stack := range releases {
+		require.NoError(t, s.Apply(uint64(i+1), &api.Command{
+			Version: state.CommandSet, Time: timestamppb.New(longAgo),
+			Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
+				BaseRelease: uint64(i),
+				Release:     &api.Release{Stack: stack.Name, Spec: stack},
+				Versions:    map[string]string{"web": spec.Version(stack.Services[0].Task)},
+			}},
+		}).Err)
+	}
 	return s.View()
 }
 
@@ -172,5 +175,42 @@ func TestQueriesStayWithinTheLimits(t *testing.T) {
 			}
 			require.Equal(t, count, asked)
 		}
+	}
+}
+
+func TestMemoryLimitOfEachStep(t *testing.T) {
+	sidecar := func(limit int64) *api.Sidecar {
+		return &api.Sidecar{Name: "log", Task: &api.TaskSpec{Resources: &api.Resources{MemoryLimit: limit}}}
+	}
+	otherImage := shop(100)
+	otherImage.Services[0].Task.Image = "web:2"
+	// The first version has a limit of 100, and runs in steps 0 and 1. The next one runs in steps 1 and 2.
+	for name, c := range map[string]struct {
+		next      *api.StackSpec
+		isUnknown bool
+		want      []uint64
+	}{
+		"the limit stays":         {next: otherImage, want: []uint64{100, 100, 100, 0}},
+		"the limit is raised":     {next: shop(200), want: []uint64{100, 0, 200, 0}},
+		"the limit is removed":    {next: shop(0), want: []uint64{100, 0, 0, 0}},
+		"a sidecar has a limit":   {next: shop(100, sidecar(20)), want: []uint64{100, 0, 120, 0}},
+		"a sidecar has none":      {next: shop(100, sidecar(0)), want: []uint64{100, 0, 0, 0}},
+		"the release is not kept": {next: otherImage, isUnknown: true, want: []uint64{100, 0, 0, 0}},
+	} {
+		releases := []*api.StackSpec{shop(100), c.next}
+		if c.isUnknown {
+			releases = releases[:1]
+		}
+		m := fourHours(deployed(t, releases...))
+		first := spec.Version(shop(100).Services[0].Task)
+		next := spec.Version(c.next.Services[0].Task)
+		m.Add(n1, recorded(allSteps, version(first, running(0, 1)...), version(next, running(1, 2)...)))
+		// This node has only forwarded a request, which says nothing about the limits of tasks.
+		m.Add(n2, recorded(allSteps, version("other", &api.VersionPoint{Step: 0, Requests: 1})))
+		var got []uint64
+		for _, p := range m.Report().Services[0].Points {
+			got = append(got, p.TaskMemoryLimit)
+		}
+		require.Equal(t, c.want, got, name)
 	}
 }

@@ -11,7 +11,8 @@ import (
 // serviceSums is what the nodes have reported about one service so far.
 type serviceSums struct {
 	service  *api.Service
-	steps    []stepSum // nil until a node reports the service
+	limits   map[string]uint64 // see memoryLimits; nil until a node reports the service
+	steps    []stepSum         // nil until a node reports the service
 	total    sum
 	versions map[string]*versionSum
 }
@@ -23,6 +24,7 @@ type stepSum struct {
 	isActive   bool // it had tasks or requests
 	isRecorded bool // by some node
 	isPartial  bool // some node lacks it
+	limit      commonLimit
 }
 
 type versionSum struct {
@@ -50,6 +52,9 @@ func (s *serviceSums) add(h *api.VersionHistory, c coverage) {
 		s.steps[p.Step].add(p, seconds)
 		s.steps[p.Step].isActive = true
 		s.total.add(p, seconds)
+		if p.Tasks > 0 { // otherwise the node has only forwarded requests
+			s.steps[p.Step].limit.add(s.limits[h.Version])
+		}
 		if h.Version == "" {
 			continue // these requests have found no task
 		}
@@ -75,6 +80,7 @@ func (s *serviceSums) history(r Range, releases []*api.HistoryMark) *api.Service
 		}
 		p := step.point(i, 1)
 		p.Partial = step.isPartial
+		p.TaskMemoryLimit = step.limit.bytes
 		h.Points = append(h.Points, p)
 	}
 	if len(h.Points) > 0 {
