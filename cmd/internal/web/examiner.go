@@ -20,11 +20,27 @@ const (
 	diagnosisLife = time.Minute
 )
 
+// The pauses between two examinations: when a page with findings is opened, after a change of state, and otherwise.
+const (
+	examineOnLoad   = time.Second
+	examineOnChange = 3 * time.Second
+	examineEvery    = 20 * time.Second
+)
+
 // diagnosis is the result of an examination. The zero value means that there is none yet.
 type diagnosis struct {
 	at       time.Time
 	findings []problem.Finding
 	err      error
+}
+
+// failure returns the notice for an examination that has failed, or none.
+func (d diagnosis) failure() []notice {
+	if d.err == nil {
+		return nil
+	}
+	title := link{Text: "The cluster can't be checked for problems"}
+	return []notice{{Tone: warn, Title: title, Text: []string{clients.Explain(d.err)}}}
 }
 
 // examiner runs the doctor on request, in the background, because it asks all nodes and may hang on a lost one.
@@ -60,6 +76,27 @@ func (e *examiner) run(ctx context.Context, news *wake.Signal) {
 		e.ended = nil
 		news.Set()
 	})
+}
+
+// follow requests an examination for a page that is being opened. The page calls the result for each frame, which
+// returns the newest diagnosis and requests the next one when that is due.
+func (e *examiner) follow() func(*clusterState) diagnosis {
+	e.request(examineOnLoad)
+	examined := "" // the states when the last examination was requested
+	return func(cs *clusterState) diagnosis {
+		states := cs.states()
+		if examined == "" {
+			examined = states // the request above covers the first frame
+		}
+		pause := examineEvery
+		if states != examined {
+			pause = examineOnChange
+		}
+		if cs.problem == "" && e.request(pause) {
+			examined = states
+		}
+		return e.latest()
+	}
 }
 
 // request starts an examination and reports whether it did. It doesn't during another one, or for a pause after it.

@@ -18,7 +18,6 @@ import (
 	"orch/cmd/internal/web/chart"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/monitor/problem"
 )
 
 const (
@@ -39,6 +38,7 @@ func (s *session) loadVolumes(ctx context.Context, volumes *listedVolumes, reque
 func (s *session) node(name string, q url.Values) content {
 	volumes := &listedVolumes{}
 	var history recent[api.GetUsageResponse]
+	diagnose := s.watcher.examiner.follow()
 	longHistory := newLongHistory(pathOf("node", name), q)
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		n := cs.nodeNamed(name)
@@ -65,10 +65,11 @@ func (s *session) node(name string, q url.Values) content {
 		} else {
 			charts = cs.nodeCharts(n, history)
 		}
-		return pageOf(
-			h.element(), cs.nodeProblem(n), ranges, charts,
-			cs.nodeTasks(tasks, q.Has("all"), all), nodeVolumeTable(volumes, q.Has("all"), all),
-		), nil
+		items := []*tree.Element{h.element()}
+		items = append(items, cs.nodeProblems(n, diagnose(cs), q.Has("all"), all)...)
+		items = append(items,
+			ranges, charts, cs.nodeTasks(tasks, q.Has("all"), all), nodeVolumeTable(volumes, q.Has("all"), all))
+		return pageOf(items...), nil
 	}
 }
 
@@ -99,21 +100,6 @@ func (s *clusterState) nodeFacts(n *api.Node) []fact {
 		{"Runtimes", cell{Links: runtimes}},
 		{"Labels", cell{Links: labels}},
 	}
-}
-
-// nodeProblem says why a node is down, unfit or without Docker. It returns nil if it is none of these.
-func (s *clusterState) nodeProblem(n *api.Node) *tree.Element {
-	if n.Status == api.NodeDown {
-		return s.withFindings(notice{}, problem.NodeDown(n, time.Now()).For(s.info)).element("problem")
-	}
-	if why := s.nodes.Unfit[n.Id]; why != "" {
-		title := link{Text: "Its engine can't do its work"}
-		return notice{Tone: bad, Title: title, Text: []string{why}}.element("problem")
-	}
-	if why := s.dockerError(n); why != "" {
-		return notice{Tone: warn, Title: link{Text: "Docker can't be used"}, Text: []string{why}}.element("problem")
-	}
-	return nil
 }
 
 // nodeCharts returns what a node uses now and has used in the last hour, or nil if it isn't up.

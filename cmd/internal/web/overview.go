@@ -6,43 +6,22 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
-	"time"
 
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 )
 
-// The pauses between two examinations: when the overview is opened, after a change of state, and otherwise.
-const (
-	examineOnLoad   = time.Second
-	examineOnChange = 3 * time.Second
-	examineEvery    = 20 * time.Second
-)
-
 // overview is the view of the whole cluster: what needs a person, the stacks, and the nodes with their tasks. The
 // parameter "all" names a list that is shown in full.
 func (s *session) overview(q url.Values) content {
-	examiner := &s.watcher.examiner
-	examiner.request(examineOnLoad)
-	examined := "" // the states when the last examination was requested
+	diagnose := s.watcher.examiner.follow()
 	canaries := canaryTraffic{}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		states := cs.states()
-		if examined == "" {
-			examined = states // the request above covers the first frame
-		}
-		pause := examineEvery
-		if states != examined {
-			pause = examineOnChange
-		}
-		if cs.problem == "" && examiner.request(pause) {
-			examined = states
-		}
 		used := cs.used()
 		return pageOf(
 			element("summary", "heading", cs.summary(used)),
-			s.attention(ctx, cs, examiner.latest(), canaries, q.Get("all") == "attention"),
+			s.attention(ctx, cs, diagnose(cs), canaries, q.Get("all") == "attention"),
 			cs.stackCards(q.Get("all") == "stacks"),
 			cs.nodeCards(used),
 			cs.networkTable(q.Get("all") == "networks"),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"orch/cmd/internal/clients"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/monitor/problem"
@@ -31,13 +30,7 @@ func (s *session) attention(
 	fetched, _ := firstOf(open, maxFetchedRollouts, showAll, "")
 	rollouts := s.rolloutNotices(ctx, cs, fetched)
 	findings, covered := cs.splitFindings(d.findings, rollouts)
-	problems := cs.problems(findings)
-	if d.err != nil {
-		problems = append(problems, notice{
-			Tone: warn, Title: link{Text: "The cluster can't be checked for problems"},
-			Text: []string{clients.Explain(d.err)},
-		})
-	}
+	problems := append(cs.problems(findings), d.failure()...)
 
 	var items, advancing []*tree.Element
 	byUrgency := sortedByUrgency(rollouts, func(r serviceNotice) tone { return r.Tone })

@@ -14,9 +14,9 @@ import (
 	"orch/internal/prose"
 )
 
-// problems returns a notice for each thing or group of nodes that has findings, the worst first. It adds a lost leader
-// and the nodes that are down if the doctor hasn't reported them yet, because these are the cases in which it is slow.
-func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
+// problems returns the notices of the whole cluster's findings. It adds a lost leader and the nodes that are down if
+// the doctor hasn't reported them yet, because these are the cases in which it is slow.
+func (s *clusterState) problems(findings []problem.Finding) []notice {
 	ensure := func(f problem.Finding) {
 		isSame := func(other problem.Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }
 		if !slices.ContainsFunc(findings, isSame) {
@@ -32,6 +32,11 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 	if s.info.Leader == "" {
 		ensure(problem.NoLeader(s.info).For(s.info))
 	}
+	return s.findingNotices(findings)
+}
+
+// findingNotices returns a notice for each thing or group of nodes that has findings, the worst first.
+func (s *clusterState) findingNotices(findings []problem.Finding) (all []notice) {
 	findings, acknowledged := problem.SplitAcknowledged(findings)
 	shown := map[string][]problem.Finding{}
 	places := map[string]int{} // in all, by what the findings are about

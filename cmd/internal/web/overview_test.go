@@ -61,7 +61,7 @@ func TestOverviewOutlivesAHangingDoctor(t *testing.T) {
 	c := &slowBackups{cluster: newFake(1), answers: make(chan struct{})}
 	b := overviewBrowser(t, c)
 	b.get("/nodes")
-	require.Zero(t, c.calls.Load(), "only the overview needs the doctor")
+	require.Zero(t, c.calls.Load(), "the list of nodes doesn't need the doctor")
 	_, text := b.get("/")
 	require.Contains(t, text, "Checking for problems")
 	require.NotContains(t, text, "Nothing needs you")
