@@ -48,7 +48,7 @@ func (s *session) nodes(q url.Values) content {
 			}
 			rows = append(rows, row{n.Name, cells})
 		}
-		h := heading{Title: "Nodes", Facts: loadFacts(used.total())}
+		h := heading{Title: "Nodes", Facts: used.facts()}
 		if len(cs.info.Engines) > 0 {
 			h.Text = render.Quorum(cs.info.Engines)
 		}

@@ -65,7 +65,7 @@ func (s *clusterState) summary(used nodeLoads) heading {
 		{"Stacks", cell{Text: fmt.Sprint(len(s.stacks))}},
 		{"Services", cell{Text: fmt.Sprint(services)}},
 		{"Tasks", cell{Text: fmt.Sprint(len(s.tasks.Tasks))}},
-	}, loadFacts(used.total())...)
+	}, used.facts()...)
 	return h
 }
 
