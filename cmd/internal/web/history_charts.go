@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"strconv"
+	"time"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/load"
@@ -117,7 +118,7 @@ const shownVersions = 10
 func versionSummaries(r *api.GetHistoryResponse, h *api.ServiceHistory) *tree.Element {
 	t := table{
 		card:    card{Title: "Versions", Class: "history-versions"},
-		Columns: []string{"Version", "Seen from", "Memory per task", "CPU per task", "Requests", "Latency (p95)"},
+		Columns: []string{"Version", "First seen", "Memory per task", "CPU per task", "Requests", "Latency (p95)"},
 	}
 	if len(h.Versions) > shownVersions {
 		t.Title = fmt.Sprintf("The newest %d of %d versions", shownVersions, len(h.Versions))
@@ -142,8 +143,29 @@ func versionSummaries(r *api.GetHistoryResponse, h *api.ServiceHistory) *tree.El
 		if p.LatencyP95Seconds > 0 {
 			latency.Text = chart.Seconds.Format(float64(p.LatencyP95Seconds))
 		}
-		from := cell{Text: r.StartOf(p.Step).Local().Format("Jan 2 15:04")}
-		rows = append(rows, row{v.Version, []cell{name, from, memory, cpu, requests, latency}})
+		rows = append(rows, row{v.Version, []cell{name, firstSeen(r, h, v), memory, cpu, requests, latency}})
 	}
 	return t.element("history:versions", rows)
+}
+
+// firstSeen says when a version appeared. Nodes only report the step, which is hours long in a long range.
+func firstSeen(r *api.GetHistoryResponse, h *api.ServiceHistory, v *api.VersionSummary) cell {
+	format := func(t time.Time) string { return t.Local().Format("Jan 2 15:04") }
+	step := v.Total.Step
+	start := r.StartOf(step)
+	end := r.StartOf(step + 1)
+	for _, mark := range h.Marks {
+		at := mark.At.AsTime()
+		isOwnRelease := mark.Release > 0 && mark.Release == v.Release
+		if isOwnRelease && !at.Before(start) && at.Before(end) {
+			return cell{Text: format(at), Note: "when it was released"}
+		}
+	}
+	switch step {
+	case 0: // it may be much older than the range
+		return cell{Text: "before " + format(end)}
+	case r.Steps - 1: // the step's end is still to come
+		return cell{Text: "after " + format(start)}
+	}
+	return cell{Text: "between " + format(start) + " and " + format(end)}
 }

@@ -73,3 +73,33 @@ func TestHistoryCharts(t *testing.T) {
 	require.Contains(t, renderHistory(t, &api.GetHistoryResponse{}, hostHistoryCharts), "No records were found")
 	require.Contains(t, renderHistory(t, nil, hostHistoryCharts), "needs a newer orch")
 }
+
+// fourDays returns a history with a step for each day from March 10 on.
+func fourDays() *api.GetHistoryResponse {
+	from := time.Date(2026, 3, 10, 0, 0, 0, 0, time.Local)
+	return &api.GetHistoryResponse{From: timestamppb.New(from), Step: durationpb.New(24 * time.Hour), Steps: 4}
+}
+
+func TestWhenAVersionWasFirstSeen(t *testing.T) {
+	r := fourDays()
+	released := func(day, hour int) []*api.HistoryMark {
+		at := time.Date(2026, 3, day, hour, 23, 0, 0, time.Local)
+		return []*api.HistoryMark{{At: timestamppb.New(at), Release: 7, Version: "a"}}
+	}
+	for name, c := range map[string]struct {
+		step  uint32
+		marks []*api.HistoryMark
+		want  string
+	}{
+		"released in its first step":     {step: 1, marks: released(11, 14), want: ">Mar 11 14:23<"},
+		"released in the range's first":  {step: 0, marks: released(10, 14), want: ">Mar 10 14:23<"},
+		"its rollout had to wait":        {step: 2, marks: released(11, 14), want: "Mar 12 00:00 and Mar 13 00:00"},
+		"it ran before its kept release": {step: 1, marks: released(13, 14), want: "Mar 11 00:00 and Mar 12 00:00"},
+		"it may be older than the range": {step: 0, want: "before Mar 11 00:00"},
+		"the step isn't over":            {step: 3, want: "after Mar 13 00:00"},
+	} {
+		version := &api.VersionSummary{Version: "a", Release: 7, Total: &api.ServicePoint{Step: c.step}}
+		h := &api.ServiceHistory{Versions: []*api.VersionSummary{version}, Marks: c.marks}
+		require.Contains(t, versionSummaries(r, h).Render(), c.want, name)
+	}
+}
