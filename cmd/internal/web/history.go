@@ -81,26 +81,45 @@ func (h *longHistory) charts(
 	if r == nil {
 		return frame(card{}.element("history:waiting", empty{Title: "Asking the nodes …"}.element("history:wait")))
 	}
-	var omissions notice
-	if sentences := load.Omissions(r); len(sentences) > 0 {
-		title := link{Text: "The history is incomplete"}
-		omissions = notice{Tone: warn, Title: title, Text: []string{strings.Join(sentences, " ")}}
-	}
-	items := []*tree.Element{omissions.element("history:omissions")}
+	omissions := omissionsNotice(r).element("history:omissions")
 	charts := draw(r)
 	if len(charts) == 0 {
-		none := empty{Title: "No records were found for this time", Text: "Nodes add one every five minutes."}
-		return frame(append(items, card{}.element("history:none", none.element("history:empty")))...)
+		return frame(omissions, card{}.element("history:none", noRecords(r).element("history:empty")))
 	}
-	key := "Each point covers " + span.Format(r.Step.AsDuration()) + ". A line is interrupted where there is no data."
-	for _, service := range r.Services {
-		if len(service.Marks) > 0 {
-			key += " Dashed lines mark releases (#) and other changes of the version."
-		}
-		if service.Total.GetPartial() {
-			key += " In shaded steps, a node's records are missing, so the figures may be wrong."
-		}
-	}
-	items = append(items, element("history:key", "service-silent", key))
+	items := []*tree.Element{omissions, element("history:key", "service-silent", historyKey(r))}
 	return frame(append(items, charts...)...)
+}
+
+// omissionsNotice names the nodes whose records a history lacks. It is zero if there are none.
+func omissionsNotice(r *api.GetHistoryResponse) notice {
+	sentences := load.Omissions(r)
+	if len(sentences) == 0 {
+		return notice{}
+	}
+	title := link{Text: "The history is incomplete"}
+	return notice{Tone: warn, Title: title, Text: []string{strings.Join(sentences, " ")}}
+}
+
+// noRecords stands in for the charts of an empty history.
+func noRecords(r *api.GetHistoryResponse) empty {
+	if len(r.Silent) > 0 { // those nodes may well have records, so waiting for new ones is the wrong advice
+		return empty{Title: "No records have arrived", Text: "Each node keeps its own history."}
+	}
+	return empty{Title: "No records were found for this time", Text: "Nodes add one every five minutes."}
+}
+
+// historyKey explains how to read the charts of a history, which has one service or one node.
+func historyKey(r *api.GetHistoryResponse) string {
+	key := "Each point covers " + span.Format(r.Step.AsDuration()) + ". A line is interrupted where there is no data."
+	if len(r.Services) == 0 {
+		return key
+	}
+	service := r.Services[0]
+	if len(service.Marks) > 0 {
+		key += " Vertical lines mark releases (#) and other changes of the version."
+	}
+	if service.Total.GetPartial() {
+		key += " In shaded steps, a node's records are missing, so the figures may be wrong."
+	}
+	return key
 }

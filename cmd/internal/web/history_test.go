@@ -103,3 +103,16 @@ func TestWhenAVersionWasFirstSeen(t *testing.T) {
 		require.Contains(t, versionSummaries(r, h).Render(), c.want, name)
 	}
 }
+
+func TestHistoryWithMissingParts(t *testing.T) {
+	p := stackPage{T: t}
+	silent := fourDays()
+	silent.Silent = map[string]string{"n1": "it is down"}
+	p.has(renderHistory(t, silent, hostHistoryCharts), "it is down", "!No records were found for this time")
+
+	// All requests have failed for lack of a task, so no version was active.
+	failing := fourDays()
+	point := &api.ServicePoint{Requests: 1, Failures: 1}
+	failing.Services = []*api.ServiceHistory{{Points: []*api.ServicePoint{point}, Total: point}}
+	p.has(renderHistory(t, failing, serviceHistoryCharts), "Tasks", "!Versions")
+}
