@@ -16,7 +16,33 @@ type Sample struct {
 // TaskHistory returns the CPUs (0.5 is half of one) and the bytes of memory that the wanted tasks used on average
 // during the last hour. Only tasks that still run have a history, so their sum would grow with each replacement.
 func TaskHistory(r *api.GetUsageResponse, isWanted func(taskID string) bool) (cpus, memory []Sample) {
-	var mean usageMean
+	return taskHistories(r, isWanted).samples()
+}
+
+// TaskMemoryPeaks returns the most bytes of memory that any wanted task used, at the times of TaskHistory.
+func TaskMemoryPeaks(r *api.GetUsageResponse, isWanted func(taskID string) bool) []Sample {
+	u := taskHistories(r, isWanted)
+	a := newAxis(u.spans)
+	peaks := a.samples()
+	for i := range peaks {
+		peaks[i].Value = math.NaN()
+	}
+	for k, s := range u.spans {
+		for j, bytes := range u.histories[k].Memory[:s.length] {
+			i, isOnAxis := a.index(s, s.length-1-j)
+			if !isOnAxis {
+				continue
+			}
+			if math.IsNaN(peaks[i].Value) || float64(bytes) > peaks[i].Value {
+				peaks[i].Value = float64(bytes)
+			}
+		}
+	}
+	return peaks
+}
+
+func taskHistories(r *api.GetUsageResponse, isWanted func(taskID string) bool) *usageMean {
+	mean := &usageMean{}
 	corrections := clockCorrections(r)
 	for name, n := range r.GetNodes() {
 		for _, t := range n.GetTasks() {
@@ -25,7 +51,7 @@ func TaskHistory(r *api.GetUsageResponse, isWanted func(taskID string) bool) (cp
 			}
 		}
 	}
-	return mean.samples()
+	return mean
 }
 
 // NodeHistory returns the CPUs (0.5 is half of one) and the bytes of memory that a node used during the last hour.

@@ -7,11 +7,12 @@ import (
 	"orch/engine/api"
 )
 
-// Measure is one quantity of a history of up to 30 days. Both lists have a value for each step, which is NaN if the
+// Measure is one quantity of a history of up to 30 days. Each list has a value for each step, which is NaN if the
 // step wasn't recorded, or if the quantity didn't exist then, like the memory of a task while there was none.
 type Measure struct {
 	Means, Peaks []float64
-	Mean         float64 // of the whole range, or NaN
+	Mean         float64   // of the whole range, or NaN
+	Limits       []float64 // by step: the most that it could have been, or NaN
 }
 
 // Peak returns the highest value of the whole range, or NaN.
@@ -25,7 +26,7 @@ func (m Measure) Peak() float64 {
 
 func newMeasure(steps uint32) Measure {
 	unknown := slices.Repeat([]float64{math.NaN()}, int(steps))
-	return Measure{Means: unknown, Peaks: slices.Clone(unknown), Mean: math.NaN()}
+	return Measure{Means: unknown, Peaks: slices.Clone(unknown), Limits: slices.Clone(unknown), Mean: math.NaN()}
 }
 
 func (m Measure) set(step uint32, mean, peak float64) {
@@ -33,6 +34,13 @@ func (m Measure) set(step uint32, mean, peak float64) {
 		m.Means[step] = mean
 		// The peak of requests is that of a single node, so the mean of several nodes may be higher.
 		m.Peaks[step] = max(mean, peak)
+	}
+}
+
+// setLimit sets the limit of a step, unless it is 0.
+func (m Measure) setLimit(step uint32, limit float64) {
+	if int(step) < len(m.Limits) && limit > 0 {
+		m.Limits[step] = limit
 	}
 }
 
@@ -78,6 +86,7 @@ func MeasuresOfService(h *api.ServiceHistory, steps uint32) ServiceMeasures {
 		IsPartial: make([]bool, steps),
 	}
 	for _, p := range h.Points {
+		all.Memory.setLimit(p.Step, float64(p.TaskMemoryLimit))
 		if p.Step < steps {
 			all.IsPartial[p.Step] = p.Partial
 		}

@@ -24,6 +24,7 @@ type Resource struct {
 
 func (r *Resource) add(p *api.HostPoint, mean, peak, total float64) {
 	r.set(p.Step, mean, peak)
+	r.setLimit(p.Step, total)
 	r.Total = total
 	r.seconds += float64(p.Seconds)
 	r.weighted += mean * float64(p.Seconds)

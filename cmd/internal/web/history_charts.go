@@ -16,8 +16,10 @@ func serviceHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 	}
 	h := r.Services[0]
 	m := load.MeasuresOfService(h, r.Steps)
+	memory := measureChart(r, "Memory per task", chart.Bytes, m.Memory, "mean", "peak")
+	memory.Limit = chart.Limit{Name: "limit", Samples: stepSamples(r, m.Memory.Limits)}
 	specs := []chart.Spec{
-		measureChart(r, "Memory per task", chart.Bytes, m.Memory, "mean", "peak"),
+		memory,
 		measureChart(r, "CPU per task", chart.CPUs, m.CPUs, "mean", "peak"),
 		measureChart(r, "Tasks", chart.Number, m.Tasks, "mean", ""),
 	}
@@ -41,9 +43,10 @@ func hostHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 		return nil
 	}
 	m := load.MeasuresOfHost(r.Nodes[0], r.Steps)
-	add := func(id, name string, unit chart.Unit, used load.Resource) {
-		title := fmt.Sprintf("%s (%s in total)", name, unit.Format(used.Total))
-		items = append(items, chartOf("history:"+id, measureChart(r, title, unit, used.Measure, "mean", "peak")))
+	add := func(id, title string, unit chart.Unit, used load.Resource) {
+		s := measureChart(r, title, unit, used.Measure, "mean", "peak")
+		s.Limit = chart.Limit{Name: "capacity", Samples: stepSamples(r, used.Limits)}
+		items = append(items, chartOf("history:"+id, s))
 	}
 	add("cpu", "CPUs", chart.Number, m.CPUs)
 	add("memory", "Memory", chart.Bytes, m.Memory)
@@ -58,20 +61,22 @@ func hostHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 func measureChart(
 	r *api.GetHistoryResponse, title string, unit chart.Unit, m load.Measure, meanName, peakName string,
 ) chart.Spec {
-	samples := func(values []float64) (all []load.Sample) {
-		for step, value := range values {
-			all = append(all, load.Sample{At: r.StartOf(uint32(step)).Add(r.Step.AsDuration() / 2), Value: value})
-		}
-		return all
-	}
 	s := chart.Spec{Title: title, Unit: unit, From: r.From.AsTime().Local(), To: r.StartOf(r.Steps)}
 	if peakName != "" { // first, so that the means are drawn over them
 		name := peakName + " " + unit.Format(m.Peak())
-		s.Series = append(s.Series, chart.Series{Name: name, Class: "peak", Samples: samples(m.Peaks)})
+		s.Series = append(s.Series, chart.Series{Name: name, Class: "peak", Samples: stepSamples(r, m.Peaks)})
 	}
 	name := meanName + " " + meanText(unit, m.Mean)
-	s.Series = append(s.Series, chart.Series{Name: name, Samples: samples(m.Means)})
+	s.Series = append(s.Series, chart.Series{Name: name, Samples: stepSamples(r, m.Means)})
 	return s
+}
+
+// stepSamples places the value of each step in the middle of that step.
+func stepSamples(r *api.GetHistoryResponse, values []float64) (all []load.Sample) {
+	for step, value := range values {
+		all = append(all, load.Sample{At: r.StartOf(uint32(step)).Add(r.Step.AsDuration() / 2), Value: value})
+	}
+	return all
 }
 
 // meanText never rounds a rate to 0, so that a few failures in a month don't look like none.

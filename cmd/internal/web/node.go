@@ -108,13 +108,15 @@ func (s *clusterState) nodeCharts(n *api.Node, history recent[api.GetUsageRespon
 		return nil
 	}
 	cpus, memory := load.NodeHistory(history.response, n.Name)
+	usage := history.response.GetNodes()[n.Name]
 	for i := range cpus {
-		cpus[i].Value = min(100, 100*cpus[i].Value/float64(max(history.response.Nodes[n.Name].Cpus, 1)))
+		cpus[i].Value = min(100, 100*cpus[i].Value/float64(max(usage.GetCpus(), 1)))
 	}
-	draw := func(id, title string, unit chart.Unit, samples []load.Sample) *tree.Element {
+	capacity := chart.ConstantLimit("capacity", float64(usage.GetMemoryTotal()), memory)
+	draw := func(id, title string, unit chart.Unit, samples []load.Sample, limit chart.Limit) *tree.Element {
 		return chartOf(id, chart.Spec{
 			Title: title, Unit: unit, From: history.at.Add(-time.Hour), To: history.at,
-			Series: []chart.Series{{Samples: samples}},
+			Series: []chart.Series{{Samples: samples}}, Limit: limit,
 		})
 	}
 	var now *tree.Element
@@ -125,8 +127,8 @@ func (s *clusterState) nodeCharts(n *api.Node, history recent[api.GetUsageRespon
 		return group("charts", "cards", failedPart("charts", history.err), now)
 	}
 	return group("charts", "cards",
-		draw("cpu", "CPU, last hour", chart.Percent, cpus),
-		draw("memory", "Memory, last hour", chart.Bytes, memory), now)
+		draw("cpu", "CPU, last hour", chart.Percent, cpus, chart.Limit{}),
+		draw("memory", "Memory, last hour", chart.Bytes, memory, capacity), now)
 }
 
 func (s *clusterState) nodeTasks(tasks []*api.Task, showAll bool, address string) *tree.Element {

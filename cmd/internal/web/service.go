@@ -62,10 +62,11 @@ func (s *session) service(id string, q url.Values) content {
 		}
 		items = append(items, scaling.elements(ctx, s.client, id, svc)...)
 		items = append(items, history.choices())
+		memoryLimit := commonMemoryLimit(details, tasks...)
 		if history.isChosen() {
 			request := &api.GetHistoryRequest{Service: id}
 			items = append(items, history.charts(ctx, s.client, request, serviceHistoryCharts))
-		} else if charts := serviceCharts(usage, id, svc.Autoscale != nil); charts != nil {
+		} else if charts := serviceCharts(usage, id, svc.Autoscale != nil, memoryLimit); charts != nil {
 			items = append(items, charts)
 		} else {
 			none := element("charts:none", "service-silent", "The nodes have reported no usage for the last hour.")

@@ -13,6 +13,7 @@ import (
 	"orch/cmd/internal/web/chart"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // loadServiceUsage refreshes the last hour of a service and its tasks.
@@ -22,7 +23,8 @@ func (s *session) loadServiceUsage(ctx context.Context, usage *recent[api.GetUsa
 }
 
 // serviceCharts returns the charts of a service's traffic, if it had any, and of what its tasks use on average.
-func serviceCharts(usage recent[api.GetUsageResponse], id string, hasAutoscale bool) *tree.Element {
+// memoryLimit is 0 unless all tasks have the same one.
+func serviceCharts(usage recent[api.GetUsageResponse], id string, hasAutoscale bool, memoryLimit uint64) *tree.Element {
 	var all []chart.Spec
 	traffic := load.Traffic(usage.response, id)
 	if slices.ContainsFunc(traffic.Requests, func(s load.Sample) bool { return s.Value > 0 }) {
@@ -39,7 +41,7 @@ func serviceCharts(usage recent[api.GetUsageResponse], id string, hasAutoscale b
 		}
 	}
 	isOwn := func(task string) bool { return strings.HasPrefix(task, id+".") }
-	for _, s := range taskChartSpecs(usage.response, isOwn) {
+	for _, s := range taskChartSpecs(usage.response, isOwn, memoryLimit) {
 		s.Title += " per task"
 		all = append(all, s)
 	}
@@ -62,7 +64,20 @@ func chartGaps(usage *api.GetUsageResponse, withoutTraffic []string) *tree.Eleme
 	return element("charts:silent", "service-silent", strings.Join(notes, " "))
 }
 
-func taskChartSpecs(usage *api.GetUsageResponse, isWanted func(task string) bool) []chart.Spec {
+// commonMemoryLimit returns the memory limit that some tasks of a service have, or 0. The details only describe the
+// current version, so the limit isn't known while a task of another one runs.
+func commonMemoryLimit(details serviceDetails, tasks ...*api.Task) uint64 {
+	svc := details.response.GetService()
+	for _, t := range tasks {
+		if t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING && t.Version != svc.GetVersion() {
+			return 0
+		}
+	}
+	return spec.MemoryLimit(svc.GetSpec().GetTask())
+}
+
+// taskChartSpecs returns the charts of the mean CPU and memory of some tasks. A memoryLimit of 0 isn't drawn.
+func taskChartSpecs(usage *api.GetUsageResponse, isWanted func(task string) bool, memoryLimit uint64) []chart.Spec {
 	cpus, memory := load.TaskHistory(usage, isWanted)
 	all := []chart.Spec{
 		{Title: "CPU", Unit: chart.CPUs, Series: []chart.Series{{Samples: cpus}}},
@@ -83,6 +98,12 @@ func taskChartSpecs(usage *api.GetUsageResponse, isWanted func(task string) bool
 	}
 	all[0].Figure = meanFigure(chart.CPUs, recentCPUs, "last minute")
 	all[1].Figure = meanFigure(chart.Bytes, currentMemory, "now")
+	all[1].Limit = chart.ConstantLimit("limit", float64(memoryLimit), memory)
+	// The limit applies to each task, and one may be about to reach it while the mean is far below.
+	if memoryLimit > 0 && len(currentMemory) > 1 {
+		highest := chart.Series{Name: "highest task", Class: "peak", Samples: load.TaskMemoryPeaks(usage, isWanted)}
+		all[1].Series = append(all[1].Series, highest)
+	}
 	return all
 }
 
@@ -97,8 +118,8 @@ func meanFigure(unit chart.Unit, values []float64, window string) chart.Figure {
 	return chart.Figure{Value: unit.Format(sum / float64(len(values))), Window: window}
 }
 
-// taskChartRow returns charts of one series each, over the same time: since the oldest sample, for an hour at most. It
-// returns nil if there are no samples.
+// taskChartRow returns charts over the same time: since the oldest sample of their first series, for an hour at most.
+// It returns nil if there are no samples.
 func taskChartRow(usage recent[api.GetUsageResponse], specs []chart.Spec, withoutTraffic ...string) *tree.Element {
 	if usage.err != nil {
 		return failedPart("charts", usage.err)

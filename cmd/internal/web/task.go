@@ -42,8 +42,9 @@ func (s *session) task(id string, q url.Values) content {
 		logClass := ""
 		if t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING {
 			s.loadServiceUsage(ctx, &usage, t.ServiceId)
-			charts = taskChartRow(usage, taskChartSpecs(usage.response, isWanted))
-			if s.mayOpenConsole(ctx, cs, t, &details) {
+			s.loadDetails(ctx, &details, cs, t.ServiceId)
+			charts = taskChartRow(usage, taskChartSpecs(usage.response, isWanted, commonMemoryLimit(details, t)))
+			if cs.mayOpenConsole(t, details) {
 				console = element("enter", "console", id)
 				logClass = "span-7"
 			}
@@ -55,14 +56,15 @@ func (s *session) task(id string, q url.Values) content {
 }
 
 // mayOpenConsole reports whether the operator may run commands in a task. An operator who is limited to some stacks
-// also needs the grants for the task's version. It refreshes the service's details to learn of those.
-func (s *session) mayOpenConsole(ctx context.Context, cs *clusterState, t *api.Task, details *serviceDetails) bool {
+// also needs the grants for the task's version, which the service's details tell.
+func (s *clusterState) mayOpenConsole(t *api.Task, details serviceDetails) bool {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
-	if !cs.may("console", stack) {
+	if !s.may("console", stack) {
 		return false
 	}
-	if len(cs.info.Stacks) > 0 {
-		s.loadDetails(ctx, details, cs, t.ServiceId)
+	isLimited := len(s.info.Stacks) > 0
+	if !isLimited {
+		return true
 	}
 	return details.err == nil && !slices.Contains(details.response.GetClosedVersions(), t.Version)
 }

@@ -21,6 +21,7 @@ type Spec struct {
 	From, To time.Time // samples and marks outside are left out
 	Series   []Series
 	Count    Series // whole numbers, with their own axis on the right; optional
+	Limit    Limit  // optional
 	Marks    []Mark
 	Shades   []Shade
 	IsNarrow bool // it has room for three times instead of four
@@ -54,6 +55,7 @@ type Chart struct {
 	Title  string
 	Figure Figure
 	Lines  []Line // only of the series that have samples
+	Limit  Line   // zero: none is known; its path is empty if it is above the chart
 	Values []Tick // of the vertical axis
 	Counts []Tick // of the right axis, if there is one
 	Times  []Tick
@@ -84,11 +86,14 @@ func Draw(s Spec) Chart {
 		high, _ := s.extent(series)
 		peak = max(peak, high)
 	}
-	top := s.Unit.top(peak)
+	top := s.Unit.top(max(peak, s.highestNearLimit(peak)))
 	for _, series := range s.Series {
 		if high, has := s.extent(series); has {
 			c.Lines = append(c.Lines, Line{series.Name, series.Class, s.path(series, top), s.Unit.Format(high)})
 		}
+	}
+	if len(c.Lines) > 0 {
+		c.Limit = s.limitLine(top)
 	}
 	if high, has := s.extent(s.Count); has {
 		top := Number.top(max(high, 2)) // so that its half is whole

@@ -78,3 +78,31 @@ func TestLongRangesHaveDates(t *testing.T) {
 	c := Draw(Spec{From: noon, To: noon.AddDate(0, 0, 7)})
 	require.Equal(t, []string{"Jan 2", "Jan 4", "Jan 6", "Jan 8"}, labels(c.Times))
 }
+
+func TestLimits(t *testing.T) {
+	samples := func(first, second float64) []load.Sample {
+		return []load.Sample{{At: minute(0), Value: first}, {At: minute(60), Value: second}}
+	}
+	none := math.NaN()
+	// The peak is 30, for which the axis ends at 40.
+	for name, c := range map[string]struct {
+		limit     []load.Sample
+		top       string
+		key, path string
+	}{
+		"unknown":   {samples(none, none), "40", "", ""},
+		"near":      {samples(60, 60), "60", "limit 60", "M0.0 0.0h0H100.0V0.0"},
+		"far":       {samples(500, 500), "40", "limit 500, above the chart", ""},
+		"lowered":   {samples(500, 20), "40", "limit 20", "M100.0 50.0h0"},
+		"raised":    {samples(40, 500), "40", "limit 500, above the chart", "M0.0 0.0h0"},
+		"removed":   {samples(40, none), "40", "earlier limit 40", "M0.0 0.0h0"},
+		"set later": {samples(none, 40), "40", "limit 40", "M100.0 0.0h0"},
+	} {
+		drawn := Draw(Spec{
+			Unit: Number, From: noon, To: minute(60),
+			Series: []Series{{Samples: samples(30, 10)}}, Limit: Limit{Name: "limit", Samples: c.limit},
+		})
+		require.Equal(t, Line{Name: c.key, Path: c.path}, drawn.Limit, name)
+		require.Equal(t, c.top, drawn.Values[2].Label, name)
+	}
+}
