@@ -20,7 +20,7 @@ import (
 
 // leakingMonth returns the samples of a month in which shop/web got a version that leaks ten days ago, and a repaired
 // one three days ago. The node was off for a day in between.
-func leakingMonth(now, stackCreated time.Time) func(time.Time) *history.Sample {
+func leakingMonth(now, stackCreated time.Time, repaired string) func(time.Time) *history.Sample {
 	const mib = 1 << 20
 	return func(t time.Time) *history.Sample {
 		daysAgo := now.Sub(t).Hours() / 24
@@ -32,7 +32,7 @@ func leakingMonth(now, stackCreated time.Time) func(time.Time) *history.Sample {
 		memory := uint64((100 + 10*busy) * mib)
 		switch {
 		case daysAgo < 3:
-			version.Hash = "f1e2d3c4b5a6"
+			version.Hash = repaired
 		case daysAgo < 10:
 			version.Hash = "badbadbadbad"
 			memory += uint64((10 - daysAgo) * 50 * mib)
@@ -65,11 +65,15 @@ stack("shop", services = [service("web", runtime = "process", command = ["sleep"
 	var releases []struct {
 		CreatedAt time.Time `json:"created_at"`
 	}
+	var details []struct {
+		Service struct{ Version string }
+	}
+	e2e.Must(t, json.Unmarshal([]byte(c.Orch("service", "inspect", "shop/web")), &details))
 	e2e.Must(t, json.Unmarshal([]byte(c.Orch("stack", "releases", "shop", "-o", "json")), &releases))
 	c.Orch("down")
 	now := time.Now()
 	historytest.Fill(filepath.Join(c.Home, datadir.UsageHistory), now.Add(-29*24*time.Hour), now.Add(-10*time.Minute),
-		leakingMonth(now, releases[0].CreatedAt))
+		leakingMonth(now, releases[0].CreatedAt, details[0].Service.Version))
 	c.Orch("run", "-d", path, "--timeout", "1m")
 
 	require.Regexp(t, `shop/web +0\.20 +0\.34 +\d+M +46\dM `, c.Orch("stats", "--since", "30d"))
@@ -90,11 +94,16 @@ stack("shop", services = [service("web", runtime = "process", command = ["sleep"
 	p.click(`#ranges a[href*="30d"]`)
 	p.shows("badbadbadbad")
 	p.until(`[...document.querySelectorAll(".mark text")].some(e => e.textContent === "#3")`)
+	p.until(`!!document.querySelector("path.limit")`) // of the repaired version, whose release is kept
 	p.inspect("service-history")
+	p.click(`#ranges a[href*="1h"]`)
+	p.shows("limit 256 MiB, above the chart")
+	p.inspect("service-last-hour")
 
 	p.open(p.url + "/nodes")
 	p.click(`main a[href^="/node/"]`)
 	p.click(`#ranges a[href*="7d"]`)
 	p.shows("Disk /var/lib/orch")
+	p.shows("capacity 80 GiB")
 	p.inspect("node-history")
 }
