@@ -2,9 +2,7 @@ package web
 
 import (
 	"fmt"
-	"strconv"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/load"
 	"orch/cmd/internal/web/chart"
 	"orch/cmd/internal/web/tree"
@@ -18,8 +16,10 @@ func serviceHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 	}
 	h := r.Services[0]
 	m := load.MeasuresOfService(h, r.Steps)
+	memory := measureChart(r, "Memory per task", chart.Bytes, m.Memory, "mean", "peak")
+	memory.Limit = chart.Limit{Name: "limit", Samples: stepSamples(r, m.Memory.Limits)}
 	specs := []chart.Spec{
-		measureChart(r, "Memory per task", chart.Bytes, m.Memory, "mean", "peak"),
+		memory,
 		measureChart(r, "CPU per task", chart.CPUs, m.CPUs, "mean", "peak"),
 		measureChart(r, "Tasks", chart.Number, m.Tasks, "mean", ""),
 	}
@@ -43,9 +43,10 @@ func hostHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 		return nil
 	}
 	m := load.MeasuresOfHost(r.Nodes[0], r.Steps)
-	add := func(id, name string, unit chart.Unit, used load.Resource) {
-		title := fmt.Sprintf("%s (%s in total)", name, unit.Format(used.Total))
-		items = append(items, chartOf("history:"+id, measureChart(r, title, unit, used.Measure, "mean", "peak")))
+	add := func(id, title string, unit chart.Unit, used load.Resource) {
+		s := measureChart(r, title, unit, used.Measure, "mean", "peak")
+		s.Limit = chart.Limit{Name: "capacity", Samples: stepSamples(r, used.Limits)}
+		items = append(items, chartOf("history:"+id, s))
 	}
 	add("cpu", "CPUs", chart.Number, m.CPUs)
 	add("memory", "Memory", chart.Bytes, m.Memory)
@@ -60,20 +61,22 @@ func hostHistoryCharts(r *api.GetHistoryResponse) (items []*tree.Element) {
 func measureChart(
 	r *api.GetHistoryResponse, title string, unit chart.Unit, m load.Measure, meanName, peakName string,
 ) chart.Spec {
-	samples := func(values []float64) (all []load.Sample) {
-		for step, value := range values {
-			all = append(all, load.Sample{At: r.StartOf(uint32(step)).Add(r.Step.AsDuration() / 2), Value: value})
-		}
-		return all
-	}
 	s := chart.Spec{Title: title, Unit: unit, From: r.From.AsTime().Local(), To: r.StartOf(r.Steps)}
 	if peakName != "" { // first, so that the means are drawn over them
 		name := peakName + " " + unit.Format(m.Peak())
-		s.Series = append(s.Series, chart.Series{Name: name, Class: "peak", Samples: samples(m.Peaks)})
+		s.Series = append(s.Series, chart.Series{Name: name, Class: "peak", Samples: stepSamples(r, m.Peaks)})
 	}
 	name := meanName + " " + meanText(unit, m.Mean)
-	s.Series = append(s.Series, chart.Series{Name: name, Samples: samples(m.Means)})
+	s.Series = append(s.Series, chart.Series{Name: name, Samples: stepSamples(r, m.Means)})
 	return s
+}
+
+// stepSamples places the value of each step in the middle of that step.
+func stepSamples(r *api.GetHistoryResponse, values []float64) (all []load.Sample) {
+	for step, value := range values {
+		all = append(all, load.Sample{At: r.StartOf(uint32(step)).Add(r.Step.AsDuration() / 2), Value: value})
+	}
+	return all
 }
 
 // meanText never rounds a rate to 0, so that a few failures in a month don't look like none.
@@ -107,43 +110,4 @@ func partialSteps(r *api.GetHistoryResponse, isPartial []bool) (all []chart.Shad
 		all[len(all)-1].To = r.StartOf(step + 1)
 	}
 	return all
-}
-
-// shownVersions is how many versions the history of a service lists.
-const shownVersions = 10
-
-// versionSummaries lists the newest versions, newest first. A phone can't show the titles of marks, so this also
-// tells when each began.
-func versionSummaries(r *api.GetHistoryResponse, h *api.ServiceHistory) *tree.Element {
-	t := table{
-		card:    card{Title: "Versions", Class: "history-versions"},
-		Columns: []string{"Version", "Seen from", "Memory per task", "CPU per task", "Requests", "Latency (p95)"},
-	}
-	if len(h.Versions) > shownVersions {
-		t.Title = fmt.Sprintf("The newest %d of %d versions", shownVersions, len(h.Versions))
-	}
-	var rows []row
-	for i := len(h.Versions) - 1; i >= 0 && len(rows) < shownVersions; i-- {
-		v := h.Versions[i]
-		p := v.Total
-		name := cell{Text: v.Version, IsCode: true}
-		if v.Release > 0 {
-			name.Note = fmt.Sprint("release ", v.Release)
-		}
-		var memory, cpu, requests, latency cell
-		if p.Tasks > 0 {
-			memory.Text = sizeText(p.TaskMemory) + ", peak " + sizeText(p.TaskMemoryPeak)
-			cpu.Text = chart.CPUs.Format(float64(p.TaskCpus)) + ", peak " + chart.CPUs.Format(float64(p.TaskCpusPeak))
-		}
-		if p.Requests > 0 {
-			requests.Text = strconv.FormatUint(p.Requests, 10)
-			requests.Note = cli.Counted(int(p.Failures), "failure")
-		}
-		if p.LatencyP95Seconds > 0 {
-			latency.Text = chart.Seconds.Format(float64(p.LatencyP95Seconds))
-		}
-		from := cell{Text: r.StartOf(p.Step).Local().Format("Jan 2 15:04")}
-		rows = append(rows, row{v.Version, []cell{name, from, memory, cpu, requests, latency}})
-	}
-	return t.element("history:versions", rows)
 }
