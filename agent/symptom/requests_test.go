@@ -309,3 +309,29 @@ func TestAllClientsLeaveTheirLongPolls(t *testing.T) {
 	s.wait(3 * time.Minute)
 	require.Empty(t, s.symptoms)
 }
+
+// Each of them has too few requests to be reported, as when a quiet site has waited for a restart of its database.
+func TestShortHangsDoNotExcuseALongOne(t *testing.T) {
+	const served, stalled = ledger.Served, ledger.Abandoned
+	for name, short := range map[string][]ledger.Outcome{
+		"unbroken":       {stalled, stalled, stalled},
+		"with a success": {stalled, stalled, served, stalled, stalled},
+	} {
+		for _, gap := range []time.Duration{6 * time.Second, time.Minute} {
+			for _, times := range []int{1, 3} {
+				s := newSite(gap)
+				for range times {
+					s.send(15, served)
+					for _, outcome := range short {
+						s.burst(1, outcome)
+						s.wait(gap)
+					}
+				}
+				s.send(15, served)
+				require.Zero(t, s.raised)
+				s.send(12, stalled)
+				require.Len(t, s.symptoms, 1, "%s, %d times, every %s", name, times, gap)
+			}
+		}
+	}
+}

@@ -30,7 +30,7 @@ func pollRateOf(requests Timeline) pollRate {
 	polls := 0
 	var period time.Duration
 	var previous time.Time
-	for _, m := range requests {
+	for _, m := range requests.withoutShortHangs() {
 		if m.polls() == 0 {
 			continue
 		}
@@ -46,6 +46,54 @@ func pollRateOf(requests Timeline) pollRate {
 	halfway := 1 + share(requests.Sum().Served, polls)/2
 	tolerance := min(max(halfway, minPollTolerance), maxPollTolerance)
 	return pollRate(tolerance * float64(polls) / (period + pollTime).Seconds())
+}
+
+// withoutShortHangs leaves out the stalls that have interrupted a working service, with hardly a success among them.
+// Long polls run beside other requests instead. A hang may have too few requests to be an outage, and its rate would
+// then excuse every later one.
+func (l Timeline) withoutShortHangs() (kept Timeline) {
+	const (
+		working          = 5 // that many successes in a row show a service without long polls
+		maxLuckyRequests = 2
+	)
+	for len(l) > 0 {
+		calm := l.untilFirstPoll()
+		trouble := l[len(calm):].untilServedInARow(working)
+		sum := trouble.Sum()
+		hasInterrupted := calm.Sum().Served >= working && sum.Stalls() > 1
+		isUnbroken := sum.Slow == 0 && sum.Served <= maxLuckyRequests && sum.IsMostlyFailing()
+		kept = append(kept, calm...)
+		if !hasInterrupted || !isUnbroken {
+			kept = append(kept, trouble...)
+		}
+		l = l[len(calm)+len(trouble):]
+	}
+	return kept
+}
+
+func (l Timeline) untilFirstPoll() Timeline {
+	for i, m := range l {
+		if m.polls() > 0 {
+			return l[:i]
+		}
+	}
+	return l
+}
+
+// untilServedInARow returns the moments up to the last long poll before n requests are served without one.
+func (l Timeline) untilServedInARow(n int) Timeline {
+	end := 0
+	served := 0
+	for i, m := range l {
+		served += m.Served
+		if m.polls() > 0 {
+			end = i + 1
+			served = 0
+		} else if served >= n {
+			break
+		}
+	}
+	return l[:end]
 }
 
 // polls returns how many requests may be long polls.
