@@ -66,6 +66,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.networksErr), "")
 	} else {
 		work.Go(func() { p.checkTasks(ctx, broken, found) })
+		work.Go(func() { p.checkDuplicates(found) })
 		work.Go(func() { p.checkOutside(ctx, broken, found) })
 		for what, text := range p.networks.errors() {
 			found("", "networks", fmt.Errorf("%s: %s", what, text), "")
@@ -80,7 +81,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 			continue
 		}
 		if p.networks != nil && p.networks.mesh != nil && peer.MeshKey != "" {
-			work.Go(func() { p.checkMesh(ctx, peer, found) })
+			work.Go(func() { p.checkMesh(peer, found) })
 		}
 	}
 	work.Wait()

@@ -23,11 +23,11 @@ type silence struct {
 
 func (s silence) Error() string { return s.seen + ": " + s.advice }
 
-// oversize is a failed check in which small packets arrived and large ones didn't. A small MTU is its likely cause,
-// unless the path was coming up or going down between the probes.
-type oversize struct{ seen, mtu string }
+// partialLoss is a failed check in which only some packets arrived, such as the small ones. Its advice applies unless
+// the path was coming up or going down between the probes.
+type partialLoss struct{ seen, advice string }
 
-func (o oversize) Error() string { return o.seen + ": " + o.mtu }
+func (l partialLoss) Error() string { return l.seen + ": " + l.advice }
 
 // relaySilence returns the failure to connect to a relay, for a reason that the proxy process has reported.
 func relaySilence(why, relay string) silence {
@@ -63,8 +63,8 @@ func (c circumstances) transient() string {
 
 // explain returns the text of a failed check.
 func (c circumstances) explain(err error) string {
-	if o, isOversize := errors.AsType[oversize](err); isOversize && c.transient() != "" {
-		return o.seen + ": " + c.transient()
+	if l, isPartial := errors.AsType[partialLoss](err); isPartial && c.transient() != "" {
+		return l.seen + ": " + c.transient()
 	}
 	s, isSilence := errors.AsType[silence](err)
 	if !isSilence {

@@ -14,7 +14,7 @@ func TestFirewallsAreBlamedLast(t *testing.T) {
 	timeout := relaySilence("i/o timeout", "10.0.0.12:4748")
 	moved := &api.EndpointNode{Address: "10.0.0.12", OwnAddresses: []string{"10.0.0.22"}}
 	booted := &api.EndpointNode{Name: "n2", Disruption: "orch has just started"}
-	tooLarge := oversize{"only small frames arrive", "set the MTU"}
+	tooLarge := partialLoss{"only small frames arrive", "set the MTU"}
 	for name, c := range map[string]struct {
 		circumstances
 		err      error

@@ -5,16 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"orch/agent/dataplane/wireguard"
 	"orch/engine/api"
 )
 
-// checkMesh pings another node through the mesh, with a small packet and one of the full size.
-func (p *Plane) checkMesh(ctx context.Context, peer *api.EndpointNode, found report) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
+// How many pings of each kind a check sends. It only measures the loss if one of the small pings got no reply.
+const (
+	smallPings = 16
+	largePings = 4
+	lossPings  = 100
+)
+
+// checkMesh pings another node through the mesh, with small packets and with some of the full size.
+func (p *Plane) checkMesh(peer *api.EndpointNode, found report) {
 	path, _ := p.Path(peer.Id)
 	if !p.networks.overlay.HasPeer(peer.MeshAddress) {
 		if path.Blocked != "" {
@@ -24,21 +30,50 @@ func (p *Plane) checkMesh(ctx context.Context, peer *api.EndpointNode, found rep
 		}
 		return
 	}
-	took, err := echo(ctx, peer.MeshAddress, smallestPacket)
-	if err != nil {
-		found(peer.Name, "mesh", silence{"no answer through the mesh from " + peer.MeshAddress,
+	small := volley{sizes: slices.Repeat([]int{smallestPacket}, smallPings), timeout: checkTimeout}
+	answered, took := small.send(peer.MeshAddress)
+	if answered.last() < 0 {
+		found(peer.Name, api.CheckMesh, silence{"no answer through the mesh from " + peer.MeshAddress,
 			maybeFirewall + fmt.Sprintf("%s (%s)", path.MeshHint, p.handshake(peer.MeshKey))}, "")
 		return
 	}
-	found(peer.Name, "mesh", nil,
+	found(peer.Name, api.CheckMesh, nil,
 		fmt.Sprintf("answered in %s, %s", took.Round(10*time.Microsecond), p.handshake(peer.MeshKey)))
 	size := p.MeshPacket(peer.Id, wireguard.MTU)
-	_, err = echo(ctx, peer.MeshAddress, size)
-	if err != nil {
-		err = oversize{fmt.Sprintf("small packets arrive, packets of %d bytes don't", size),
-			mtuAdvice(largestPacket(peer.MeshAddress, size), meshOverhead)}
+	var err error
+	if slices.Contains(answered, false) {
+		err = checkLoss(peer)
 	}
-	found(peer.Name, "packets", err, fmt.Sprintf("%d bytes arrive unfragmented", size))
+	if err == nil {
+		err = checkSize(peer, size)
+	}
+	found(peer.Name, api.CheckPackets, err, fmt.Sprintf("%d bytes arrive unfragmented", size))
+}
+
+// checkLoss fails if many pings through the mesh get no reply. It takes about a second.
+func checkLoss(peer *api.EndpointNode) error {
+	many := volley{
+		sizes: slices.Repeat([]int{smallestPacket}, lossPings), pause: 5 * time.Millisecond, timeout: sizeTimeout,
+	}
+	answered, _ := many.send(peer.MeshAddress)
+	if answered.loss().isHeavy() {
+		return lossError(answered.loss(), peer)
+	}
+	return nil
+}
+
+// checkSize fails if no ping of a size gets a reply through the mesh.
+func checkSize(peer *api.EndpointNode, size int) error {
+	large := volley{sizes: slices.Repeat([]int{size}, largePings), timeout: checkTimeout}
+	if answered, _ := large.send(peer.MeshAddress); answered.last() >= 0 {
+		return nil
+	}
+	largest, smaller := largestPacket(peer.MeshAddress, size)
+	if smaller.isHeavy() {
+		return lossError(smaller, peer)
+	}
+	seen := fmt.Sprintf("small packets arrive, packets of %d bytes don't", size)
+	return partialLoss{seen, mtuAdvice(largest, meshOverhead)}
 }
 
 const noHandshake = "no handshake yet"

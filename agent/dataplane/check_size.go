@@ -1,12 +1,10 @@
 package dataplane
 
 import (
-	"bytes"
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
-	"net"
 	"time"
+
+	"orch/engine/api"
 )
 
 const (
@@ -22,46 +20,36 @@ const (
 )
 
 // largestPacket returns the size in bytes of the largest ping below a limit to which an address replies, or 0 if that
-// is unknown. It opens its socket on the calling goroutine.
-func largestPacket(address string, limit int) int {
-	c, err := net.DialIP("ip4:icmp", nil, &net.IPAddr{IP: net.ParseIP(address)})
-	if err != nil {
-		return 0
-	}
-	defer c.Close()
-	if forbidFragments(c) != nil {
-		return 0
-	}
+// is unknown. It also returns how many smaller pings got no reply. It opens its sockets on the calling goroutine.
+func largestPacket(address string, limit int) (largest int, smaller loss) {
 	// A size that is too large only shows by a timeout, so many are tried at once instead of one after the other.
-	rough := largestEchoed(c, leastSize, limit, sizeStep)
-	if rough == 0 {
-		return 0
+	rough, smaller := largestEchoed(address, leastSize, limit, sizeStep)
+	if rough == 0 || smaller.isHeavy() {
+		return 0, smaller
 	}
-	return max(rough, largestEchoed(c, rough+1, min(rough+sizeStep, limit), 1))
+	exact, _ := largestEchoed(address, rough+1, min(rough+sizeStep, limit), 1)
+	return max(rough, exact), smaller
 }
 
 // largestEchoed sends a ping of each size from first to below limit, and returns the largest that is answered, or 0.
-func largestEchoed(c *net.IPConn, first, limit, step int) (largest int) {
-	if c.SetDeadline(time.Now().Add(sizeTimeout)) != nil {
-		return 0
-	}
-	id := []byte(rand.Text())
+func largestEchoed(address string, first, limit, step int) (largest int, smaller loss) {
+	v := volley{timeout: sizeTimeout}
 	for size := first; size < limit; size += step {
-		packet := make([]byte, size-ipHeader)
-		packet[0] = echoRequest
-		copy(packet[icmpHeader:], id)
-		binary.BigEndian.PutUint16(packet[2:], checksum(packet))
-		_, _ = c.Write(packet) // one that can't be sent gets no reply
+		v.sizes = append(v.sizes, size)
 	}
-	reply := make([]byte, 1<<16)
-	for {
-		n, _, err := c.ReadFromIP(reply) // without its IP header
-		if err != nil {
-			return largest
-		}
-		if n > icmpHeader && reply[0] == echoReply && bytes.HasPrefix(reply[icmpHeader:n], id) {
-			largest = max(largest, n+ipHeader)
-		}
+	answered, _ := v.send(address)
+	if answered.last() < 0 {
+		return 0, loss{}
+	}
+	return v.sizes[answered.last()], answered.loss()
+}
+
+// lossError returns the failure of a path to another node that loses many packets.
+func lossError(l loss, peer *api.EndpointNode) error {
+	return partialLoss{
+		fmt.Sprintf("packets are lost between the two nodes (%d of %d pings got no reply)", l.lost, l.sent),
+		unknownCause + "on both, look for errors and drops in `ip -s link`, and for limits in `iptables-save` and " +
+			"`tc qdisc`; `mtr " + peer.Address + "` shows where on the way they are lost",
 	}
 }
 

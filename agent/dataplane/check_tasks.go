@@ -32,6 +32,7 @@ type probed struct {
 	missedByLarge map[string][]string // the targets that frames of the network's MTU didn't reach
 	missedBySmall map[string][]string // those of them that small frames didn't reach either
 	largest       int                 // size of the largest frame that reaches largestTo; 0: unknown
+	loss          loss                // of smaller frames to largestTo
 	largestTo     string              // id of a node that only small frames reach
 }
 
@@ -64,7 +65,7 @@ func probe(ctx context.Context, p endpoints.Probe) probed {
 func (r *probed) measureLargest() {
 	for _, node := range slices.Sorted(maps.Keys(r.missedByLarge)) {
 		if r.missedBySmall[node] == nil {
-			r.largest = largestPacket(r.missedByLarge[node][0], int(r.Network.Mtu))
+			r.largest, r.loss = largestPacket(r.missedByLarge[node][0], int(r.Network.Mtu))
 			r.largestTo = node
 			return
 		}
@@ -211,8 +212,10 @@ func (r probed) failure(peer *api.EndpointNode) error {
 	switch {
 	case r.missedByLarge[peer.Id] == nil:
 		return nil
+	case r.largestTo == peer.Id && r.loss.isHeavy():
+		return lossError(r.loss, peer)
 	case r.missedBySmall[peer.Id] == nil:
-		return oversize{fmt.Sprintf("on %s, small frames reach %s, but frames of %d bytes don't", n.Id, to, n.Mtu),
+		return partialLoss{fmt.Sprintf("on %s, small frames reach %s, but frames of %d bytes don't", n.Id, to, n.Mtu),
 			r.mtuAdvice(peer)}
 	}
 	seen := fmt.Sprintf("on %s, task %s gets no reply from %s", n.Id, r.Task, to)

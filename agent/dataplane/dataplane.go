@@ -76,6 +76,8 @@ type Plane struct {
 	networks    *Networks // nil if this host can't take part in cross-host networks
 	networksErr error     // why networks is nil
 
+	probingARP sync.Mutex // two checks at once would count each other's replies
+
 	mu          sync.Mutex
 	address     Address
 	behind      string       // address of the NAT, see api.PlaneFacts

@@ -15,11 +15,12 @@ import (
 
 // Values of ICMP, see RFC 792.
 const (
-	echoReply   = 0
-	echoRequest = 8
-	icmpHeader  = 8
-	ipHeader    = 20
-	nonce       = 16 // bytes that identify an echo request
+	echoReply      = 0
+	echoRequest    = 8
+	icmpHeader     = 8
+	sequenceOffset = 6
+	ipHeader       = 20
+	nonce          = 16 // bytes that identify an echo request
 )
 
 // ping sends an echo request of size bytes, including the IP header, and returns how long its reply took.

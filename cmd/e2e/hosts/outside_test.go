@@ -71,6 +71,15 @@ func TestPathToTheOutside(t *testing.T) {
 	w.Orch(h, "service", "restart", "out/web")
 	w.checkSays(h, true, "reach the host of n3")
 
+	// Some large packets get lost too, which must not be taken for a small MTU.
+	w.shellOn(h, "iptables -I INPUT -p udp --dport 4749 -m statistic --mode random --probability 0.3 -j DROP")
+	for range 5 {
+		out, _ := w.Command(h, "network", "check", "--from", h.Name).Output() // its text shows that it has failed
+		require.Contains(t, string(out), "packets are lost between the two nodes")
+		require.NotContains(t, string(out), "MTU")
+	}
+	w.shellOn(h, "iptables -D INPUT 1")
+
 	// WireGuard pads packets to 16 bytes, so 1,388 is the largest that passes.
 	w.shellOn(h, "iptables -t raw -I PREROUTING -p udp --dport 4749 -m length --length 1401:65535 -j DROP")
 	const advice = " bytes, so set the MTU of the hosts' links to 1388"
@@ -129,6 +138,14 @@ func TestPathToTheOwnHost(t *testing.T) {
 		ip route add ${subnet%/*}/24 dev vpn`)
 	route := strings.Split(w.checkFindsOnly(h, "dev vpn` overlaps their subnet"), "`")[1]
 	w.shellOn(h, "ip route del "+route)
+	w.checkSays(h, true, healthy)
+
+	w.shellOn(h, names+`ip netns add twin; ip link add vethtwin type veth peer name eth0 netns twin
+		ip link set vethtwin master $bridge up; ip -n twin link set eth0 up`)
+	w.checkSays(h, true, healthy)
+	w.shellOn(h, names+"ip -n twin address add $task/${subnet#*/} dev eth0")
+	require.Contains(t, w.checkFindsOnly(h, "another device on out/default has the address"), "one: vethtwin")
+	w.shellOn(h, "ip link set vethtwin down")
 	w.checkSays(h, true, healthy)
 
 	w.shellOn(h, "iptables -I INPUT -p udp --dport 53 -i orb+ -j DROP")

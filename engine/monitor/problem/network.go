@@ -99,7 +99,7 @@ func (ev *Evidence) blameNetwork(all []Finding) {
 			continue
 		}
 		// Nothing shows whether this service needs what is broken, so it keeps its own finding and advice.
-		all[i].Advice = fmt.Sprintf("first fix the network of %s, which may be the cause; if this remains, %s",
+		all[i].Advice = fmt.Sprintf("first fix the network of %s, which may be the cause; apart from that, %s",
 			prose.FirstFew(faultyNodes), f.Advice)
 		all[i].See = Subject{} // a link can't replace this advice
 		if node := ev.nodeThatCutsOff(f.Subject.ID); node != "" {

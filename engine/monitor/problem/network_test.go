@@ -34,7 +34,7 @@ func TestAnotherFaultOfTheNetworkIsOnlySuspected(t *testing.T) {
 		ev.Network = []*api.Finding{check}
 		all := ev.Examine()
 		require.Equal(t, []string{"node b", "service shop/web"}, abouts(all))
-		const want = "first fix the network of b, which may be the cause; if this remains, run `orch rollback shop`"
+		const want = "first fix the network of b, which may be the cause; apart from that, run `orch rollback shop`"
 		require.Equal(t, want, all[1].Advice)
 	}
 }
