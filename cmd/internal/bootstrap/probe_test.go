@@ -151,7 +151,7 @@ func TestProbeFindsARemovedBinary(t *testing.T) {
 	}
 }
 
-// The supervisor restarts its child, and ends it when it is stopped.
+// The supervisor restarts its child, and ends it when it is stopped, even if the child hangs.
 func TestSupervisor(t *testing.T) {
 	testneed.Time(t)
 	for _, s := range shells(t) {
@@ -164,10 +164,12 @@ func TestSupervisor(t *testing.T) {
 		write(t, 0o755, dir+"/orch", fmt.Sprintf(`#!/bin/sh
 cd %s
 [ -f once ] || { : >once; exit 3; }
+trap '' TERM
 echo "$@" >args
 exec sleep 1000
 `, dir))
-		file := write(t, 0o755, o.supervisor(), o.supervise())
+		impatient := strings.Replace(o.supervise(), "sleep 25 ", "sleep 1 ", 1)
+		file := write(t, 0o755, o.supervisor(), impatient)
 		do := func(what string) error {
 			out, err := exec.Command(s[0], append(s[1:], file, what)...).CombinedOutput()
 			t.Logf("%v %s: %v %s", s, what, err, out)

@@ -31,7 +31,12 @@ rotate() {
 
 end() {
 	trap - TERM INT
-	[ -n "$child" ] && kill "$child" 2>/dev/null && wait "$child"
+	if [ -n "$child" ] && kill "$child" 2>/dev/null; then
+		(sleep 25 && kill -KILL "$child") 2>/dev/null & # an orch that hangs must not prevent a restart
+		deadline=$!
+		wait "$child"
+		kill "$deadline" 2>/dev/null
+	fi
 	kill "$watch" 2>/dev/null
 	rm -f "$PID"
 	exit 0
