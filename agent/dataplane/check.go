@@ -81,7 +81,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 			continue
 		}
 		if p.networks != nil && p.networks.mesh != nil && peer.MeshKey != "" {
-			work.Go(func() { p.checkMesh(peer, found) })
+			work.Go(func() { p.checkMesh(ctx, peer, found) })
 		}
 	}
 	work.Wait()

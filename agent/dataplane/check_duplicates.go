@@ -56,7 +56,8 @@ func (p *Plane) checkDuplicates(found report) {
 func duplicateFault(a endpoints.Attachment, suspects []string) string {
 	return fmt.Sprintf("another device on %s has the address %s of task %s, and takes some of its traffic: on this "+
 		"node, remove the container or network namespace behind it; these devices on the bridge belong to no running "+
-		"task, and `ip link set DEVICE down` disconnects one: %s",
+		"task, and `ip link set DEVICE down` disconnects one: %s; clients may then take a minute to find the "+
+		"task again",
 		a.Network.Id, a.Address, a.Task, strings.Join(suspects, ", "))
 }
 

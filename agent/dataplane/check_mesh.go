@@ -20,7 +20,7 @@ const (
 )
 
 // checkMesh pings another node through the mesh, with small packets and with some of the full size.
-func (p *Plane) checkMesh(peer *api.EndpointNode, found report) {
+func (p *Plane) checkMesh(ctx context.Context, peer *api.EndpointNode, found report) {
 	path, _ := p.Path(peer.Id)
 	if !p.networks.overlay.HasPeer(peer.MeshAddress) {
 		if path.Blocked != "" {
@@ -31,7 +31,7 @@ func (p *Plane) checkMesh(peer *api.EndpointNode, found report) {
 		return
 	}
 	small := volley{sizes: slices.Repeat([]int{smallestPacket}, smallPings), timeout: checkTimeout}
-	answered, took := small.send(peer.MeshAddress)
+	answered, took := small.send(ctx, peer.MeshAddress)
 	if answered.last() < 0 {
 		found(peer.Name, api.CheckMesh, silence{"no answer through the mesh from " + peer.MeshAddress,
 			maybeFirewall + fmt.Sprintf("%s (%s)", path.MeshHint, p.handshake(peer.MeshKey))}, "")
@@ -42,20 +42,20 @@ func (p *Plane) checkMesh(peer *api.EndpointNode, found report) {
 	size := p.MeshPacket(peer.Id, wireguard.MTU)
 	var err error
 	if slices.Contains(answered, false) {
-		err = checkLoss(peer)
+		err = checkLoss(ctx, peer)
 	}
 	if err == nil {
-		err = checkSize(peer, size)
+		err = checkSize(ctx, peer, size)
 	}
 	found(peer.Name, api.CheckPackets, err, fmt.Sprintf("%d bytes arrive unfragmented", size))
 }
 
 // checkLoss fails if many pings through the mesh get no reply. It takes about a second.
-func checkLoss(peer *api.EndpointNode) error {
+func checkLoss(ctx context.Context, peer *api.EndpointNode) error {
 	many := volley{
 		sizes: slices.Repeat([]int{smallestPacket}, lossPings), pause: 5 * time.Millisecond, timeout: sizeTimeout,
 	}
-	answered, _ := many.send(peer.MeshAddress)
+	answered, _ := many.send(ctx, peer.MeshAddress)
 	if answered.loss().isHeavy() {
 		return lossError(answered.loss(), peer)
 	}
@@ -63,12 +63,12 @@ func checkLoss(peer *api.EndpointNode) error {
 }
 
 // checkSize fails if no ping of a size gets a reply through the mesh.
-func checkSize(peer *api.EndpointNode, size int) error {
+func checkSize(ctx context.Context, peer *api.EndpointNode, size int) error {
 	large := volley{sizes: slices.Repeat([]int{size}, largePings), timeout: checkTimeout}
-	if answered, _ := large.send(peer.MeshAddress); answered.last() >= 0 {
+	if answered, _ := large.send(ctx, peer.MeshAddress); answered.last() >= 0 {
 		return nil
 	}
-	largest, smaller := largestPacket(peer.MeshAddress, size)
+	largest, smaller := largestPacket(ctx, peer.MeshAddress, size)
 	if smaller.isHeavy() {
 		return lossError(smaller, peer)
 	}

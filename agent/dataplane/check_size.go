@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -21,23 +22,23 @@ const (
 
 // largestPacket returns the size in bytes of the largest ping below a limit to which an address replies, or 0 if that
 // is unknown. It also returns how many smaller pings got no reply. It opens its sockets on the calling goroutine.
-func largestPacket(address string, limit int) (largest int, smaller loss) {
+func largestPacket(ctx context.Context, address string, limit int) (largest int, smaller loss) {
 	// A size that is too large only shows by a timeout, so many are tried at once instead of one after the other.
-	rough, smaller := largestEchoed(address, leastSize, limit, sizeStep)
+	rough, smaller := largestEchoed(ctx, address, leastSize, limit, sizeStep)
 	if rough == 0 || smaller.isHeavy() {
 		return 0, smaller
 	}
-	exact, _ := largestEchoed(address, rough+1, min(rough+sizeStep, limit), 1)
+	exact, _ := largestEchoed(ctx, address, rough+1, min(rough+sizeStep, limit), 1)
 	return max(rough, exact), smaller
 }
 
 // largestEchoed sends a ping of each size from first to below limit, and returns the largest that is answered, or 0.
-func largestEchoed(address string, first, limit, step int) (largest int, smaller loss) {
+func largestEchoed(ctx context.Context, address string, first, limit, step int) (largest int, smaller loss) {
 	v := volley{timeout: sizeTimeout}
 	for size := first; size < limit; size += step {
 		v.sizes = append(v.sizes, size)
 	}
-	answered, _ := v.send(address)
+	answered, _ := v.send(ctx, address)
 	if answered.last() < 0 {
 		return 0, loss{}
 	}

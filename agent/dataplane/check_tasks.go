@@ -52,7 +52,7 @@ func probe(ctx context.Context, p endpoints.Probe) probed {
 			r.missedBySmall, err = send(r.missedByLarge, smallestPacket)
 		}
 		if err == nil {
-			r.measureLargest()
+			r.measureLargest(ctx)
 		}
 		return err
 	})
@@ -62,10 +62,10 @@ func probe(ctx context.Context, p endpoints.Probe) probed {
 
 // measureLargest finds the size of the frames that reach one of the nodes that only small ones have reached. It runs in
 // the task's namespace. Each measurement takes most of a second, so there is only one.
-func (r *probed) measureLargest() {
+func (r *probed) measureLargest(ctx context.Context) {
 	for _, node := range slices.Sorted(maps.Keys(r.missedByLarge)) {
 		if r.missedBySmall[node] == nil {
-			r.largest, r.loss = largestPacket(r.missedByLarge[node][0], int(r.Network.Mtu))
+			r.largest, r.loss = largestPacket(ctx, r.missedByLarge[node][0], int(r.Network.Mtu))
 			r.largestTo = node
 			return
 		}

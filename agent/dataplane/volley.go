@@ -2,11 +2,14 @@ package dataplane
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"net"
 	"slices"
 	"time"
+
+	"orch/internal/wake"
 )
 
 // lateReplyTimeout is how much longer than for the first reply a volley waits for the others.
@@ -25,13 +28,15 @@ type echoes []bool
 
 // send sends the pings, which routers may not fragment, and returns how long the first reply took. It opens its socket
 // on the calling goroutine. If that fails, no ping is answered.
-func (v volley) send(address string) (answered echoes, took time.Duration) {
+func (v volley) send(ctx context.Context, address string) (answered echoes, took time.Duration) {
 	answered = make(echoes, len(v.sizes))
 	c, err := net.DialIP("ip4:icmp", nil, &net.IPAddr{IP: net.ParseIP(address)})
 	if err != nil {
 		return answered, 0
 	}
 	defer c.Close()
+	stop := context.AfterFunc(ctx, func() { c.Close() })
+	defer stop()
 	if forbidFragments(c) != nil {
 		return answered, 0
 	}
@@ -40,7 +45,9 @@ func (v volley) send(address string) (answered echoes, took time.Duration) {
 	for number, size := range v.sizes {
 		_ = c.SetDeadline(time.Now().Add(v.timeout + v.pause)) // it only fails for a closed socket
 		_, _ = c.Write(numberedPing(id, number, size))         // one that can't be sent gets no reply
-		time.Sleep(v.pause)
+		if v.pause > 0 && !wake.Sleep(ctx, v.pause) {
+			return answered, 0
+		}
 	}
 	reply := make([]byte, 1<<16)
 	for slices.Contains(answered, false) {
