@@ -49,6 +49,8 @@ type Watch struct {
 	monitors map[string]*monitor // by service
 	outages  []*api.Symptom      // what they found at judgedAt
 	judgedAt time.Time
+
+	habits map[string]*habits // by service
 }
 
 // key identifies a symptom. The field of is the id of its task or, for failing requests, the service's version.
@@ -65,6 +67,7 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 	if w.runs == nil {
 		w.runs = map[key]*run{}
 		w.monitors = map[string]*monitor{}
+		w.habits = map[string]*habits{}
 	}
 	all := slices.Clone(s.Current)
 	for id, current := range s.Tasks {
@@ -82,12 +85,14 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 		w.judgeRequests(s.Traffic.Troubled, now)
 	} else if now.Sub(w.judgedAt) > quietTime {
 		w.outages = nil
+		clear(w.habits)
 	}
 	// Without a response from the proxy, the old counters stay as the baseline, so the next sample covers the gap.
 	if s.Traffic == nil {
 		s.Traffic = w.last.Traffic
 	} else if w.last.Traffic != nil {
 		w.countUnreached(s.Traffic, now)
+		w.followHabits(s.Traffic, now)
 	}
 	w.last = s
 	maps.DeleteFunc(w.runs, func(_ key, r *run) bool {
@@ -102,6 +107,9 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 		if w.runs[key{outage.Kind, outage.Service, outage.Version}] == nil { // or else its requests would count twice
 			all = append(all, outage)
 		}
+	}
+	for service, h := range w.habits {
+		all = append(all, h.symptoms(service)...)
 	}
 	slices.SortFunc(all, compare)
 	if slices.CompareFunc(all, w.reported, compare) != 0 || now.Sub(w.refreshedAt) >= refreshInterval {

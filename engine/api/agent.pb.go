@@ -5192,11 +5192,15 @@ type ServiceTraffic struct {
 	LatencySeconds float64                `protobuf:"fixed64,6,opt,name=latency_seconds,json=latencySeconds,proto3" json:"latency_seconds,omitempty"` // sum of all latencies
 	// `failures` counts each attempt. These count the requests and connections that have failed for their clients, except
 	// for maintenance pages; those of them that reached no task; and say why the last one failed.
-	Failed        uint64 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
-	Unreached     uint64 `protobuf:"varint,8,opt,name=unreached,proto3" json:"unreached,omitempty"`
-	LastFailure   string `protobuf:"bytes,9,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Failed      uint64 `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
+	Unreached   uint64 `protobuf:"varint,8,opt,name=unreached,proto3" json:"unreached,omitempty"`
+	LastFailure string `protobuf:"bytes,9,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
+	// Of the requests: those whose task has redirected them, those that got a status 4xx, and the last status of either.
+	Redirected         uint64 `protobuf:"varint,10,opt,name=redirected,proto3" json:"redirected,omitempty"`
+	Rejected           uint64 `protobuf:"varint,11,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	LastUnservedStatus uint32 `protobuf:"varint,12,opt,name=last_unserved_status,json=lastUnservedStatus,proto3" json:"last_unserved_status,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ServiceTraffic) Reset() {
@@ -5290,6 +5294,27 @@ func (x *ServiceTraffic) GetLastFailure() string {
 		return x.LastFailure
 	}
 	return ""
+}
+
+func (x *ServiceTraffic) GetRedirected() uint64 {
+	if x != nil {
+		return x.Redirected
+	}
+	return 0
+}
+
+func (x *ServiceTraffic) GetRejected() uint64 {
+	if x != nil {
+		return x.Rejected
+	}
+	return 0
+}
+
+func (x *ServiceTraffic) GetLastUnservedStatus() uint32 {
+	if x != nil {
+		return x.LastUnservedStatus
+	}
+	return 0
 }
 
 // RuntimeCalls counts the calls of one kind that an agent has made to a runtime.
@@ -6806,7 +6831,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06_layer\">\n" +
 	"\fNetworkUsage\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x12\n" +
-	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xaa\x02\n" +
+	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xb6\x03\n" +
 	"\x0eServiceTraffic\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1a\n" +
@@ -6816,7 +6841,13 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x0flatency_seconds\x18\x06 \x01(\x01R\x0elatencySeconds\x12\x1c\n" +
 	"\x06failed\x18\a \x01(\x04B\x04\x88\xb5\x18\rR\x06failed\x12\"\n" +
 	"\tunreached\x18\b \x01(\x04B\x04\x88\xb5\x18\rR\tunreached\x12'\n" +
-	"\flast_failure\x18\t \x01(\tB\x04\x88\xb5\x18\rR\vlastFailure\"l\n" +
+	"\flast_failure\x18\t \x01(\tB\x04\x88\xb5\x18\rR\vlastFailure\x12(\n" +
+	"\n" +
+	"redirected\x18\n" +
+	" \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
+	"redirected\x12$\n" +
+	"\brejected\x18\v \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\brejected\x12:\n" +
+	"\x14last_unserved_status\x18\f \x01(\rB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12lastUnservedStatus\"l\n" +
 	"\fRuntimeCalls\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x12\n" +
 	"\x04call\x18\x02 \x01(\tR\x04call\x12\x14\n" +

@@ -46,6 +46,7 @@ func (a *account) countResponse(request attempt, status int) {
 	switch {
 	case status < http.StatusInternalServerError:
 		a.countServed()
+		a.backend.counters.countStatus(a.key(), status)
 	case status == http.StatusServiceUnavailable && request.hasRetryAfter():
 		a.countAttempt(ledger.Refused) // this is how programs announce their maintenance (RFC 9110, 15.6.4)
 	default:

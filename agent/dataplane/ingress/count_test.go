@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/engine/api"
 )
 
@@ -92,4 +94,15 @@ func TestTotals(t *testing.T) {
 	if c.totals[web] != nil {
 		t.Error("the version without recent requests is kept")
 	}
+}
+
+func TestRedirectsAndClientErrorsAreCounted(t *testing.T) {
+	var p Publisher
+	for _, status := range []int{200, 301, 304, 404, 403} {
+		p.counters.countStatus(countKey{"s/web", "v1", false}, status)
+	}
+	total := p.Totals()[0]
+	require.EqualValues(t, 1, total.Redirected)
+	require.EqualValues(t, 2, total.Rejected)
+	require.EqualValues(t, 403, total.LastUnservedStatus)
 }

@@ -3,6 +3,7 @@ package ingress
 import (
 	"context"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -18,6 +19,9 @@ type total struct {
 
 	failed, unreached uint64 // as in api.ServiceTraffic
 	lastFailure       string
+
+	redirected, rejected uint64 // these too
+	lastUnservedStatus   int
 }
 
 func (t *total) count(now time.Time, bucket int, took time.Duration, failed bool) {
@@ -44,6 +48,28 @@ func (c *counters) countClientFailure(key countKey, f *failure) {
 	sum.failed++
 	if !f.wasReached() {
 		sum.unreached++
+	}
+}
+
+// countStatus counts a task's response if it is a redirect or has a status 4xx. Neither is a failure, but a site that
+// suddenly has nothing else is probably broken.
+func (c *counters) countStatus(key countKey, status int) {
+	isRedirect := status/100 == 3 && status != http.StatusNotModified
+	isRejection := status/100 == 4
+	if !isRedirect && !isRejection {
+		return
+	}
+	if c == nil || key.service == "" {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sum := c.total(key)
+	sum.lastUnservedStatus = status
+	if isRedirect {
+		sum.redirected++
+	} else {
+		sum.rejected++
 	}
 }
 
@@ -100,6 +126,7 @@ func (p *Publisher) Totals() []*api.ServiceTraffic {
 			Service: key.service, Version: key.version, Requests: t.requests, Failures: t.failures,
 			Latency: slices.Clone(t.latency[:used]), LatencySeconds: t.latencies.Seconds(),
 			Failed: t.failed, Unreached: t.unreached, LastFailure: t.lastFailure,
+			Redirected: t.redirected, Rejected: t.rejected, LastUnservedStatus: uint32(t.lastUnservedStatus),
 		})
 	}
 	return all

@@ -62,6 +62,11 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
 		all = append(all, TaskProblem(s.svc, warnings...))
 	}
+	for _, kind := range habitKinds {
+		if byKind[kind] != nil && failing == nil { // requests that fail are often slow as well
+			all = append(all, s.habitProblem(byKind[kind]))
+		}
+	}
 	all = append(all, limitProblems(s.svc, byKind[api.SymptomLimitReached])...)
 	all = append(all, limitProblems(s.svc, byKind[api.SymptomLimitNear])...)
 	if state.ActiveRun(s.svc) != nil {
@@ -185,6 +190,9 @@ func canRollBack(v state.View, newest *api.Release) bool {
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say
 // nothing if one of the tasks that they are about has become ready since, or if all of them are being stopped.
 func isCurrent(v state.View, symptom *api.Symptom) bool {
+	if slices.Contains(habitKinds, symptom.Kind) {
+		return true // it is about the whole service
+	}
 	if symptom.Kind != api.SymptomRequestsFailing {
 		return state.Wanted(v.Task(symptom.Task))
 	}
@@ -235,7 +243,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomLimitNear, api.SymptomLimitReached:
 		p.Text, p.Advice = describeLimit(svc, first.Limit, tasks)
-	case api.SymptomRequestsFailing: // requestsProblem words it
+	case api.SymptomRequestsFailing, api.SymptomRequestsSlow, api.SymptomResponsesChanged: // they aren't about tasks
 	}
 	return p
 }

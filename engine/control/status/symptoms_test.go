@@ -53,6 +53,9 @@ func TestSymptoms(t *testing.T) {
 			LastFailureAt: timestamppb.New(simulate.Epoch.Add(time.Minute - ago)),
 		}
 	}
+	slow := func(n uint64) *api.Symptom {
+		return &api.Symptom{Kind: api.SymptomRequestsSlow, Count: n, Requests: n, Text: "were slow"}
+	}
 	failingAt := func(task string, ago time.Duration) *api.Symptom {
 		symptom := failing(ago)
 		symptom.Task = "app/web." + task
@@ -81,9 +84,12 @@ func TestSymptoms(t *testing.T) {
 		"errors":                     {[]*api.Symptom{failing(0)}, "95 of the last 100 requests through a … it broke"},
 		"one kill":                   {[]*api.Symptom{killed(1)}, "note: out of memory in web.1 … 1 process,"},
 		"many kills":                 {[]*api.Symptom{killed(3)}, "out of memory in web.1 … 3 processes"},
-		"its task is gone":           {[]*api.Symptom{closed("3#1")}, ""},
-		"its tasks are new":          {[]*api.Symptom{failing(time.Hour)}, ""},
-		"its version doesn't serve":  {[]*api.Symptom{{Kind: api.SymptomRequestsFailing, Version: "old"}}, ""},
+		"slow": {[]*api.Symptom{slow(12), slow(30)},
+			"note: 30 of the last 30 requests through one node were slow; 2 nodes … `orch top app`"},
+		"slow and failing":          {[]*api.Symptom{slow(12), failing(0)}, "95 of the last 100 requests through a"},
+		"its task is gone":          {[]*api.Symptom{closed("3#1")}, ""},
+		"its tasks are new":         {[]*api.Symptom{failing(time.Hour)}, ""},
+		"its version doesn't serve": {[]*api.Symptom{{Kind: api.SymptomRequestsFailing, Version: "old"}}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := running(t)

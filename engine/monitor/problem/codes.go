@@ -56,6 +56,8 @@ const (
 	// Engines word these: see api.ServiceProblem.
 	CodeNotListening     Code = api.SymptomNotListening
 	CodeRequestsFailing  Code = api.SymptomRequestsFailing
+	CodeRequestsSlow     Code = api.SymptomRequestsSlow
+	CodeResponsesChanged Code = api.SymptomResponsesChanged
 	CodeOutOfMemory      Code = api.SymptomOutOfMemory
 	CodeOutOfPids        Code = api.SymptomOutOfPids
 	CodeTaskPaused       Code = api.SymptomPaused

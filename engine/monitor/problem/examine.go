@@ -38,7 +38,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	ev.examineWebhooks(add)
 	all = slices.Insert(all, endOfNodes, ev.stoppedNodes(all)...)
 	ev.markAcknowledged(all)
-	ev.blameNetwork(all)
+	ev.blameHosts(all)
 	return fold(all)
 }
 

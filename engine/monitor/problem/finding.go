@@ -40,6 +40,8 @@ type Finding struct {
 	failedChecks int     // how many network checks of that kind have failed
 	signature    signature
 
+	suspect string // what is broken, as in "the disk of n1", if that may be why any service fails; see blameHosts
+
 	disk string // the resource and the path of a shortage
 
 	firstCrash time.Time // of a service whose only task keeps crashing; otherwise zero

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/internal/prose"
 )
 
 // examineNetworks adds one problem for each node and kind of check that failed there.
@@ -57,6 +56,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
 			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
 		found.part = f.What
+		found.suspect = "the network of " + f.Node
 		found.failedChecks = count[kind{f.Node, f.What}]
 		if f.What == api.CheckLinks {
 			found = found.asCauseFor(linksOf(f.Node))
@@ -75,38 +75,6 @@ func blockedPortFinding(check *api.Finding) Finding {
 // linksOf returns the cause of findings about services whose tasks are cut off on a node. It isn't the node itself,
 // because the fault doesn't explain what a node that is down would.
 func linksOf(node string) Subject { return Subject{Kind: "links", ID: node} }
-
-// networkSymptoms are the findings about a service that a fault of the network can cause.
-var networkSymptoms = []Code{
-	CodeServiceUnready, CodeServiceFailing, CodeNotListening, CodeRequestsFailing, CodeRequestsWorse,
-	CodeTaskRestarting,
-}
-
-// blameNetwork keeps an operator from treating services while the network is at fault. It changes the findings.
-func (ev *Evidence) blameNetwork(all []Finding) {
-	var faultyNodes []string
-	for _, f := range all {
-		if f.Code == CodeNetworkFailing && f.Acknowledgement == nil && !slices.Contains(faultyNodes, f.Subject.ID) {
-			faultyNodes = append(faultyNodes, f.Subject.ID)
-		}
-	}
-	if len(faultyNodes) == 0 {
-		return
-	}
-	for i, f := range all {
-		hasOtherCause := f.cause != Subject{}
-		if hasOtherCause || !slices.Contains(networkSymptoms, f.Code) {
-			continue
-		}
-		// Nothing shows whether this service needs what is broken, so it keeps its own finding and advice.
-		all[i].Advice = fmt.Sprintf("first fix the network of %s, which may be the cause; apart from that, %s",
-			prose.FirstFew(faultyNodes), f.Advice)
-		all[i].See = Subject{} // a link can't replace this advice
-		if node := ev.nodeThatCutsOff(f.Subject.ID); node != "" {
-			all[i].cause = linksOf(node)
-		}
-	}
-}
 
 // nodeThatCutsOff returns a node on which a task of a service has broken links, or "".
 func (ev *Evidence) nodeThatCutsOff(service string) string {

@@ -39,6 +39,12 @@ func TestAnotherFaultOfTheNetworkIsOnlySuspected(t *testing.T) {
 	}
 }
 
+func TestADiskThatHangsIsSuspected(t *testing.T) {
+	ev := withFailingRequests()
+	ev.Nodes[1].Facts.Runtimes[0].Unwritable = true
+	require.Contains(t, ev.Examine()[1].Advice, "first fix the disk of b, which may be the cause")
+}
+
 func TestABlockedPortIsANoteThatExplainsNothing(t *testing.T) {
 	ev := withFailingRequests()
 	ev.Network = []*api.Finding{{Node: "b", What: api.CheckFirewall, Ok: true, Note: true, Text: "port 80"}}

@@ -110,9 +110,10 @@ func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	for _, r := range n.Facts.GetRuntimes() {
 		if r.Unwritable {
-			add(node.finding(CodeRuntimeUnusable, "it can't start tasks", "on its host, `dmesg` shows why; "+
-				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host").
-				withDetail(r.Error).asCause())
+			f := node.finding(CodeRuntimeUnusable, "it can't start tasks", "on its host, `dmesg` shows why; "+
+				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host")
+			f.suspect = "the disk of " + n.Name // the tasks that still run there can't write either
+			add(f.withDetail(r.Error).asCause())
 			break // the runtimes usually share their disk
 		}
 		if r.Name == api.RuntimeDocker && r.Error != "" && ev.NeedsDocker() { // processes need no Docker

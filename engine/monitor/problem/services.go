@@ -60,6 +60,10 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 	}
 }
 
+// oftenHarmless are the notes that would make webhooks cry wolf: a limit may be meant to slow a service down, and a
+// crawler or an export may be all the requests that it has.
+var oftenHarmless = []Code{CodeCPUThrottled, CodeRequestsSlow, CodeResponsesChanged}
+
 // symptomFinding returns the finding for a problem that an engine has already worded.
 func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 	f := service.finding(Code(symptom.Code), symptom.Text, symptom.Advice)
@@ -70,8 +74,8 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 		f.Severity = Warning
 	case symptom.Note: // there is no sign that clients fail because of it
 		f.Severity = Note
-		f.Planned = f.Code == CodeNotListening    // its program may be slow to start
-		f.hasNoEvent = f.Code == CodeCPUThrottled // a limit is often meant to slow a service down
+		f.Planned = f.Code == CodeNotListening // its program may be slow to start
+		f.hasNoEvent = slices.Contains(oftenHarmless, f.Code)
 	default:
 		f = f.critical().asCause()
 		if f.Code == CodeTaskRestarting && symptom.Since != nil {

@@ -1,0 +1,34 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+)
+
+// habitKinds are the symptoms of requests that don't fail, but fare worse than the service's earlier ones.
+var habitKinds = []string{api.SymptomResponsesChanged, api.SymptomRequestsSlow}
+
+// habitProblem returns the note for symptoms of one of those kinds. Each node compares with its own earlier requests,
+// so they can't be added up, and it describes the largest.
+func (s *summary) habitProblem(symptoms []*api.Symptom) *api.ServiceProblem {
+	largest := slices.MaxFunc(symptoms, func(a, b *api.Symptom) int { return cmp.Compare(a.Count, b.Count) })
+	p := &api.ServiceProblem{
+		Service: s.svc.Name, Code: largest.Kind, Note: true, Since: earliestStart(symptoms),
+		Text: fmt.Sprintf("%d of the last %d requests through one node %s",
+			largest.Count, largest.Requests, largest.Text),
+	}
+	if len(symptoms) > 1 {
+		p.Text += fmt.Sprintf("; %d nodes see such a change", len(symptoms))
+	}
+	advice := FailureAdvice(s.view, s.svc, s.now)
+	if largest.Kind == api.SymptomRequestsSlow {
+		p.Advice = "the cause is unknown, and may be a service that it calls: `orch top " + s.svc.Stack +
+			"` shows whether one is busy; " + advice
+	} else {
+		p.Advice = "open the site to see whether it works, as a crawler can cause this too; if it doesn't, " + advice
+	}
+	return p
+}
