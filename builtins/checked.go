@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // This file checks the form of texts that a host would refuse only long after
@@ -128,7 +128,7 @@ func isLowerOrDigit(b byte) bool {
 	return isLower || isDigit
 }
 
-var hostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]*[a-zA-Z0-9])?$`)
+var hostname = lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]*[a-zA-Z0-9])?$`)
 
 // maxHostname is Linux's limit.
 const maxHostname = 64
@@ -144,7 +144,7 @@ func checkHostname(s string) error {
 		s, maxHostname), ""}
 }
 
-var alias = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
+var alias = lazyregexp.New(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
 
 func checkAlias(s string) error {
 	if alias.MatchString(s) {
@@ -177,7 +177,7 @@ func checkDomain(s string) error {
 	return hinted{fmt.Sprintf(` %q: write a domain, such as "corp.example.com"`, s), ""}
 }
 
-var user = regexp.MustCompile(`^[^\s:]+(:[^\s:]+)?$`)
+var user = lazyregexp.New(`^[^\s:]+(:[^\s:]+)?$`)
 
 func checkUser(s string) error {
 	if s == "" || user.MatchString(s) {
@@ -230,7 +230,7 @@ func checkEnv(name string) error {
 	return hinted{fmt.Sprintf(" has the name %q: a variable's name can't be empty or contain =", name), ""}
 }
 
-var sysctl = regexp.MustCompile(`^[a-zA-Z0-9_-]+([./][a-zA-Z0-9_*-]+)+$`)
+var sysctl = lazyregexp.New(`^[a-zA-Z0-9_-]+([./][a-zA-Z0-9_*-]+)+$`)
 
 func checkSysctl(name string) error {
 	if sysctl.MatchString(name) {

@@ -3,15 +3,15 @@ package builtins
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
-var objectName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
+var objectName = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
 // wantName is the error for a name that isServiceName refuses.
 const wantName = "name %q: use 1 to 63 of a-z, 0-9 and -, with a letter or digit at both ends"

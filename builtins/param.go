@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.starlark.net/starlark"
+
+	"orch/internal/lazyregexp"
 )
 
 // ParamTypes are the types that a param can have.
@@ -148,7 +149,7 @@ func copyElements(v starlark.Indexable) []starlark.Value {
 }
 
 // paramName matches the names that --set can take.
-var paramName = regexp.MustCompile(`^[\pL_][\pL\pN_.-]*$`)
+var paramName = lazyregexp.New(`^[\pL_][\pL\pN_.-]*$`)
 
 // defaultAs checks the default like a value that is set, except that text is not
 // converted to other types.

@@ -2,13 +2,13 @@ package builtins
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"sync/atomic"
 
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // Service is the value that service() and job() return. It is immutable.
@@ -101,7 +101,7 @@ var urlFunc = (&Func{
 	Example: `env = {"INFLUXDB_URL": influxdb.url(8086)}`,
 }).init()
 
-var urlScheme = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
+var urlScheme = lazyregexp.New(`^[a-z][a-z0-9+.-]*$`)
 
 // scheme returns the scheme that a call of url() names.
 func (c *call) scheme() string {

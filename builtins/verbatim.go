@@ -2,10 +2,11 @@ package builtins
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"go.starlark.net/starlark"
+
+	"orch/internal/lazyregexp"
 )
 
 var verbatimFunc = &Func{
@@ -32,10 +33,10 @@ var verbatimFunc = &Func{
 }
 
 // braces matches any template.
-var braces = regexp.MustCompile(`\{\{[^}]*\}*`)
+var braces = lazyregexp.New(`\{\{[^}]*\}*`)
 
 // swarmTemplate matches the templates that Docker Swarm fills in for each task.
-var swarmTemplate = regexp.MustCompile(
+var swarmTemplate = lazyregexp.New(
 	`\{\{[^}]*\.(Task\.(ID|Name|Slot)|Node\.(ID|Hostname|Platform)|Service\.(ID|Name|Labels))\b`)
 
 const verbatimHint = "if it is meant for the program, write verbatim(TEXT), or x-orch-verbatim: true in a Compose " +

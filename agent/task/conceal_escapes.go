@@ -4,9 +4,10 @@ import (
 	"encoding/json"
 	"html"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Programs differ in which characters they escape, and how: in JSON, Python writes ö as \u00f6, Go & as \u0026, and
@@ -20,9 +21,9 @@ type reading struct {
 
 // These match an escape, or what a cut has left of its beginning.
 var (
-	backslashEscape = regexp.MustCompile(`(?i)\\([ux][0-9a-f]{0,3})?` + Ellipsis +
+	backslashEscape = lazyregexp.New(`(?i)\\([ux][0-9a-f]{0,3})?` + Ellipsis +
 		`|\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|\\u[0-9a-f]{4}|\\x[0-9a-f]{2}|\\.`)
-	webEscape = regexp.MustCompile(`(?i)%[0-9a-f]?` + Ellipsis + `|%[0-9a-f]{2}|&#?\w{2,6};`)
+	webEscape = lazyregexp.New(`(?i)%[0-9a-f]?` + Ellipsis + `|%[0-9a-f]{2}|&#?\w{2,6};`)
 )
 
 // readings returns a text, and the different texts that it stands for as a quoted string, in a URL or in HTML.
@@ -46,11 +47,11 @@ func readings(text string) []reading {
 }
 
 // unescaped returns the reading without the escapes of one kind.
-func (r reading) unescaped(escapes *regexp.Regexp) reading {
+func (r reading) unescaped(escapes *lazyregexp.Regexp) reading {
 	var text strings.Builder
 	var offsets []int
 	copied := 0
-	for _, match := range escapes.FindAllStringIndex(r.text, -1) {
+	for _, match := range escapes.Compiled().FindAllStringIndex(r.text, -1) {
 		start, end := match[0], match[1]
 		text.WriteString(r.text[copied:start])
 		offsets = append(offsets, r.offsets[copied:start]...)
@@ -101,7 +102,7 @@ func (r reading) spellings(original, part string) (all []string) {
 }
 
 // escapeEnd matches what a cut may have left of the end of an escape.
-var escapeEnd = regexp.MustCompile(`(?i)^[ux]?[0-9a-f]{0,4}`)
+var escapeEnd = lazyregexp.New(`(?i)^[ux]?[0-9a-f]{0,4}`)
 
 // cutEdges returns the texts that follow a cut and those that precede one. A cut may have split an escape, so the
 // former also come without what may be its end.

@@ -1,11 +1,11 @@
 package task
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // A password that nobody has declared secret is often a word such as "postgres". Replacing that everywhere would make
@@ -26,11 +26,11 @@ var commonWords = []string{
 }
 
 var (
-	letters = regexp.MustCompile(`\pL+`)
+	letters = lazyregexp.New(`\pL+`)
 	// wordInMessage matches a word in its group. Its other alternatives skip placeholders and escapes.
-	wordInMessage = regexp.MustCompile(`\$\{orch:secret:[^}]*\}|\\u[[:xdigit:]]{4}|\\[nrt]|%[[:xdigit:]]{2}|(\pL+)`)
+	wordInMessage = lazyregexp.New(`\$\{orch:secret:[^}]*\}|\\u[[:xdigit:]]{4}|\\[nrt]|%[[:xdigit:]]{2}|(\pL+)`)
 	// passwordLabel matches the end of a text after which a password follows: a setting's name, or a flag.
-	passwordLabel = regexp.MustCompile(`(?i)((pass\w*|pwd?|secret|token|key)[\\"']* ?[=:] ?|` +
+	passwordLabel = lazyregexp.New(`(?i)((pass\w*|pwd?|secret|token|key)[\\"']* ?[=:] ?|` +
 		`(-password|-pass|-secret|-token|requirepass|masterauth| -a) | -p)[\\"']*$`)
 )
 
@@ -38,7 +38,7 @@ var (
 const labelSize = 32
 
 // nameVariable matches the variables that name a user or a database.
-var nameVariable = regexp.MustCompile(`(?i)(user|name|db|database)$`)
+var nameVariable = lazyregexp.New(`(?i)(user|name|db|database)$`)
 
 // ordinaryWords returns the lowercase words that messages about a task are likely to use: commonWords, and the names
 // of its stack, service, image, user and database.
@@ -65,7 +65,7 @@ func (c Concealer) concealWeak(text string) string {
 	}
 	var concealed strings.Builder
 	copied := 0
-	for _, match := range wordInMessage.FindAllStringSubmatchIndex(text, -1) {
+	for _, match := range wordInMessage.Compiled().FindAllStringSubmatchIndex(text, -1) {
 		start, end := match[2], match[3]
 		if start < 0 {
 			continue // a placeholder or an escape

@@ -2,10 +2,11 @@ package task
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"orch/internal/lazyregexp"
 )
 
 // lastMoment is how long before a program's last line a line may be and still count as the reason of its failure. Older
@@ -17,23 +18,23 @@ const maxAfterCause = 4
 
 var (
 	// trace matches lines that don't contain the reason, such as stack traces of Go, Java, Node.js and Python.
-	trace = regexp.MustCompile(`^(\s.*|goroutine \d+ .*:|created by .*|\[signal .*\]|[\w./*()\[\]-]+\(.*\)|}|` +
+	trace = lazyregexp.New(`^(\s.*|goroutine \d+ .*:|created by .*|\[signal .*\]|[\w./*()\[\]-]+\(.*\)|}|` +
 		`exit status \d+|Node\.js v[\d.]+)?$`)
 	// advice matches lines that only say where to find help, or add details to the line before.
-	advice = regexp.MustCompile(`^([\w./-]+: )?(?i:(try|see|run|use|type) .*(--help| -h\b| help\b)|` +
+	advice = lazyregexp.New(`^([\w./-]+: )?(?i:(try|see|run|use|type) .*(--help| -h\b| help\b)|` +
 		`for (more|further) (info|details|help)|(hint|detail|note): )|\b(HINT|DETAIL):  `)
 	// usage matches the first line of a help text.
-	usage = regexp.MustCompile(`(?i)^usage( of .*)?:`)
+	usage = lazyregexp.New(`(?i)^usage( of .*)?:`)
 	// labeled matches an error that says that it is one. Only such a line counts after a help text has begun.
-	labeled = regexp.MustCompile(`(?i)^(\S+: )?(error|fatal|panic)\b`)
+	labeled = lazyregexp.New(`(?i)^(\S+: )?(error|fatal|panic)\b`)
 	// failure matches the words with which programs report errors.
-	failure = regexp.MustCompile(`(?i)(error|exception)\b|\b(fatal|panic|emerg|fail(ed|ure)?|cannot|can't|could not|` +
+	failure = lazyregexp.New(`(?i)(error|exception)\b|\b(fatal|panic|emerg|fail(ed|ure)?|cannot|can't|could not|` +
 		`couldn't|unable|invalid|illegal|unknown|unrecognized|missing|bad|wrong|denied|refused|no such|timed out|` +
 		`not (found|permitted|allowed|defined|set)|already in use)\b`)
 	// harmless matches the log levels below that of errors.
-	harmless = regexp.MustCompile(`(?i)\b(warn(ing)?|notice|info|debug)\b`)
+	harmless = lazyregexp.New(`(?i)\b(warn(ing)?|notice|info|debug)\b`)
 	// farewell matches lines that announce the program's end, mostly after the line that says why.
-	farewell = regexp.MustCompile(`(?i)\b(aborting|exiting|terminating|shut(ting)? down)[.!]*$`)
+	farewell = lazyregexp.New(`(?i)\b(aborting|exiting|terminating|shut(ting)? down)[.!]*$`)
 )
 
 // LastWords returns the line that explains why a program failed, given the last lines of its output. It prefers stderr

@@ -2,16 +2,16 @@ package task
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 var (
-	denied   = regexp.MustCompile(`(?i)permission denied|operation not permitted|\b(EACCES|EPERM)\b`)
-	absolute = regexp.MustCompile(`(^|[\s"'(=:])/`)
+	denied   = lazyregexp.New(`(?i)permission denied|operation not permitted|\b(EACCES|EPERM)\b`)
+	absolute = lazyregexp.New(`(^|[\s"'(=:])/`)
 )
 
 // Unwritable returns a message about the volume that a failed task could not write to, judging by the last lines of its

@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/textfile"
 )
 
 var (
-	quotedCell = regexp.MustCompile(`"[^"]*"`)
+	quotedCell = lazyregexp.New(`"[^"]*"`)
 	// separatorLine is the first line by which a file tells Excel its separator.
-	separatorLine = regexp.MustCompile(`^"?sep=([,;|\t])"?\r?\n`)
+	separatorLine = lazyregexp.New(`^"?sep=([,;|\t])"?\r?\n`)
 )
 
 // CSV decodes a text whose first line names the columns. It returns one

@@ -3,13 +3,13 @@ package formats
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/textfile"
 )
 
-var envName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
+var envName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
 
 // Env decodes the lines NAME=VALUE of a .env file. Values may be quoted: 'as it is',
 // or "with \n, \t, \" and \\". Variables in values are not expanded.

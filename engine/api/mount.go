@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
-var tmpfsFlag = regexp.MustCompile(`^(ro|(no)?(exec|suid|dev)|(no|nodir|rel|strict)atime|size=[1-9][0-9]{0,2}%|` +
+var tmpfsFlag = lazyregexp.New(`^(ro|(no)?(exec|suid|dev)|(no|nodir|rel|strict)atime|size=[1-9][0-9]{0,2}%|` +
 	`nr_inodes=[0-9]{1,10}[kKmMgG]?)$`)
 
 // TmpfsFlags lists the values of Mount.flags, for people.

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // hostName matches names whose last label isn't a number, so that a mistyped IP address is none.
-var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]+\.)*[0-9_-]*[A-Za-z][A-Za-z0-9_-]*\.?$`)
+var hostName = lazyregexp.New(`^([A-Za-z0-9_-]+\.)*[0-9_-]*[A-Za-z][A-Za-z0-9_-]*\.?$`)
 
 // ParseHost checks the address of a node: an IP address or a name, without a port.
 func ParseHost(text string) (string, error) {

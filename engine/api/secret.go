@@ -2,11 +2,12 @@ package api
 
 import (
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	"orch/internal/lazyregexp"
 )
 
 // A secret placeholder in env values, commands and config contents stands for the value of a secret. It is
@@ -14,7 +15,7 @@ import (
 // Its form is ${orch:secret:NAME}, or ${orch:secret:NAME:url} for the value as a part of a URL.
 const secretPrefix = "${orch:secret:"
 
-var secretPlaceholder = regexp.MustCompile(`\$\{orch:secret:([a-zA-Z0-9][a-zA-Z0-9._-]{0,62})(:url)?\}`)
+var secretPlaceholder = lazyregexp.New(`\$\{orch:secret:([a-zA-Z0-9][a-zA-Z0-9._-]{0,62})(:url)?\}`)
 
 // SecretPlaceholder returns the placeholder for a secret's value, percent-encoded if it is for a URL.
 func SecretPlaceholder(name string, forURL bool) string {

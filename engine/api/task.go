@@ -3,11 +3,12 @@ package api
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	"orch/internal/lazyregexp"
 )
 
 // A task placeholder in a service's specification stands for a value that differs from task to task.
@@ -15,7 +16,7 @@ import (
 // ${orch:task:label:NAME} for a label of the task's node.
 const taskPrefix = "${orch:task:"
 
-var taskPlaceholder = regexp.MustCompile(`\$\{orch:task:(?:(slot|node|id|service|stack)|label:([^{}]+))\}`)
+var taskPlaceholder = lazyregexp.New(`\$\{orch:task:(?:(slot|node|id|service|stack)|label:([^{}]+))\}`)
 
 // TaskNames holds the values for a task's placeholders.
 type TaskNames struct {

@@ -2,15 +2,16 @@ package api
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
+
+	"orch/internal/lazyregexp"
 )
 
 // A url placeholder in env values and config contents stands for the address of a service, which
 // depends on the node of the task that reads it. Its form is ${orch:url:SCHEME:SERVICE:PORT}. SCHEME
 // "host" stands for the bare name or address, without scheme and port. SERVICE is a name in the
 // reader's stack, or STACK/NAME.
-var urlPlaceholder = regexp.MustCompile(
+var urlPlaceholder = lazyregexp.New(
 	`\$\{orch:url:([a-z][a-z0-9+.-]*):([a-z0-9][a-z0-9-]*(?:/[a-z0-9][a-z0-9-]*)?):(\d{1,5})\}`)
 
 // Url is a decoded placeholder.

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // A renamed volume keeps its stored name, and releases refer to it by that name. But a name with placeholders, such as
@@ -17,7 +19,7 @@ import (
 // Only the engine writes this list, and it is never in a path.
 const renamedPrefix = taskPrefix + "renamed:"
 
-var renamedList = regexp.MustCompile(`^([^/]+?)` + regexp.QuoteMeta(renamedPrefix) + `([\w.,=-]+)\}$`)
+var renamedList = lazyregexp.New(`^([^/]+?)` + regexp.QuoteMeta(renamedPrefix) + `([\w.,=-]+)\}$`)
 
 // JoinRenamed appends the list of renamed volumes to a name with placeholders. stored maps filled-in names to stored
 // names.

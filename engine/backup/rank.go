@@ -2,12 +2,12 @@ package backup
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 // rank is how early in its set a volume is backed up. The rows of a database name files, so the backup of the
@@ -27,7 +27,7 @@ var (
 		timescaledb patroni mysql mysqld mariadb mariadbd percona mssql mongo mongod mongodb couchdb redis valkey
 		clickhouse cassandra cockroach influxdb etcd neo4j`)
 	fileWords = strings.Fields("upload uploads media files attachments images assets minio")
-	words     = regexp.MustCompile(`neo4j|[a-z]+`) // digits end a word, as in "pg16", except in that one name
+	words     = lazyregexp.New(`neo4j|[a-z]+`) // digits end a word, as in "pg16", except in that one name
 )
 
 // rankOf returns the rank of a volume, by its name, that a stack declares with a backup.

@@ -7,13 +7,13 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // maxBuild is the size of a build's declaration, in bytes. Each assignment of a task carries it.
@@ -41,9 +41,9 @@ func isPlatform(s string) bool {
 }
 
 var (
-	buildWord     = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$`)
-	imageWord     = regexp.MustCompile(`^[a-z0-9][a-z0-9_./-]*([:@][a-zA-Z0-9_./:@-]+)?$`)
-	storedImageID = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+	buildWord     = lazyregexp.New(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$`)
+	imageWord     = lazyregexp.New(`^[a-z0-9][a-z0-9_./-]*([:@][a-zA-Z0-9_./:@-]+)?$`)
+	storedImageID = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
 )
 
 // CheckBuild returns the first reason why a build is invalid, or nil.

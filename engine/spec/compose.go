@@ -1,10 +1,10 @@
 package spec
 
 import (
-	"regexp"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // ComposeLabel is the label of a stack that is run from a Compose file. Its value is the project's name.
@@ -25,7 +25,7 @@ func HasYAMLOrigin(s interface{ GetOrigin() string }) bool {
 	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
 }
 
-var composeProject = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+var composeProject = lazyregexp.New(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
 // IsComposeProject reports whether a service's compose_project may have this value.
 func IsComposeProject(name string) bool { return composeProject.MatchString(name) }

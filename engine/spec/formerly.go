@@ -3,13 +3,13 @@ package spec
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // dockerVolumeName matches the names that Docker accepts (RestrictedNamePattern in moby's daemon/names/names.go).
-var dockerVolumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$`)
+var dockerVolumeName = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$`)
 
 // CheckFormerly returns why a volume can't take over one of the Docker volumes that it names, or nil.
 func CheckFormerly(v *api.VolumeSpec) error {

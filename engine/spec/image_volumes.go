@@ -4,11 +4,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // A task with keep_image_volumes gets an ordinary volume for each VOLUME of its images at which it mounts nothing. So
@@ -94,7 +94,7 @@ func isDeclaredAt(t *api.TaskSpec, target string) bool {
 	return false
 }
 
-var notInName = regexp.MustCompile(`[^a-zA-Z0-9]+`)
+var notInName = lazyregexp.New(`[^a-zA-Z0-9]+`)
 
 // imageVolumeName returns the name of the volume for a path, such as "db-data-1a2b3c-{slot}". It must never change, or
 // services would start on empty volumes. A global service needs no slot in it, as it has a copy on each node anyway.

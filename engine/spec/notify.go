@@ -3,9 +3,10 @@ package spec
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // eventSubjects are the first words of the types of events.
@@ -41,7 +42,7 @@ func canMatchEvents(pattern string) bool {
 // TemplateFields are what the text of a notification may contain.
 var TemplateFields = strings.Fields("{type} {time} {cluster} {stack} {service} {task} {node} {message} {text}")
 
-var templateField = regexp.MustCompile(`\{\w+\}|\{\{`)
+var templateField = lazyregexp.New(`\{\w+\}|\{\{`)
 
 // CheckTemplate returns an error if the text of a notification has an unknown field.
 func CheckTemplate(text string) error {

@@ -1,13 +1,13 @@
 package spec
 
 import (
-	"regexp"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
-var secretName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
+var secretName = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
 // SplitSecretName splits STACK/NAME. Anything else is the name of a cluster's secret, and has no stack.
 func SplitSecretName(text string) (stack, name string) {

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"sort"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // Problem is one error in a specification, and where it was written.
@@ -23,7 +23,7 @@ func (p Problem) Error() string {
 	return p.Origin + ": " + p.Text
 }
 
-var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var validName = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 // IsName reports whether a stack or a service may have this name.
 func IsName(name string) bool { return validName.MatchString(name) }

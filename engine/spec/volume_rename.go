@@ -3,14 +3,14 @@ package spec
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
-var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]{0,62}$`)
+var volumeName = lazyregexp.New(`^[a-zA-Z0-9][\w.-]{0,62}$`)
 
 // CheckVolumeName returns an error unless a text without placeholders may be the name of a volume.
 func CheckVolumeName(name string) error {

@@ -5,11 +5,12 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"regexp"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"orch/internal/lazyregexp"
 )
 
 // raftLogger returns a logger for raft that writes its warnings and errors to to. Repeated lines about
@@ -54,7 +55,7 @@ func (l *lines) note(text []byte) (isRepeated bool) {
 }
 
 // engineField matches the engine that a line is about.
-var engineField = regexp.MustCompile(`(peer|target|from|candidate)=("[^"]*"|\{[^}]*\}|\S+)`)
+var engineField = lazyregexp.New(`(peer|target|from|candidate)=("[^"]*"|\{[^}]*\}|\S+)`)
 
 // Write logs one line, such as "[WARN]  raft: failed to contact: server-id=b", without its level in brackets.
 func (l *lines) Write(p []byte) (int, error) {

@@ -31,6 +31,7 @@ var may = map[string][]string{
 	"internal/imagearchive": {},
 	"internal/dockerlogin":  {},
 	"internal/htpasswd":     {},
+	"internal/lazyregexp":   {},
 	"internal/locks":        {},
 	"internal/post":         {},
 	"internal/prose":        {},
@@ -453,6 +454,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 var basic = []string{
 	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span", "internal/credential",
 	"internal/child", "internal/diskspace", "internal/prose", "internal/shellwords", "internal/textfile",
+	"internal/lazyregexp",
 }
 
 // roots may import anything: nothing is above them.

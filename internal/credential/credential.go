@@ -6,10 +6,11 @@ package credential
 
 import (
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"orch/internal/lazyregexp"
 )
 
 // Find returns the credentials in a text, as they are written there and without their escapes. file is the name or
@@ -74,11 +75,11 @@ var (
 	// hints rule out most names quickly: the name of a credential contains at least one of them.
 	hints = []string{"pass", "pw", "secret", "token", "key", "auth", "salt", "psk", "credential"}
 	// likelyName matches the end of a name in lower case.
-	likelyName = regexp.MustCompile(`(pass(word|wd|phrase)?|pwd|(^|[_.-]|root|bind)pw|secret|token|salt|psk|` +
+	likelyName = lazyregexp.New(`(pass(word|wd|phrase)?|pwd|(^|[_.-]|root|bind)pw|secret|token|salt|psk|` +
 		`credentials?|(^_|master)auth|key[_-](base|data)|` +
 		`(api|app|access|account|auth|secret|private|preshared|master|signing|encryption|license)[_.-]?key)[_0-9]*$`)
 	// harmlessName matches the names that only resemble those, such as nginx's proxy_pass.
-	harmlessName = regexp.MustCompile(
+	harmlessName = lazyregexp.New(
 		`(proxy|cgi|uwsgi|grpc|memcached)_?pass$|(by|com)pass$|nopasswd$|pub(lic)?[_.-]?key`)
 )
 
@@ -116,7 +117,7 @@ func looksRandom(value string) bool {
 }
 
 // harmlessValue matches what stands in the place of a credential without being one.
-var harmlessValue = regexp.MustCompile("^(?:" + strings.Join([]string{
+var harmlessValue = lazyregexp.New("^(?:" + strings.Join([]string{
 	`(?i:true|false|yes|no|on|off|none|null|nil|required|optional|include|same-origin)$`, // a switch
 
 	`(\d{1,3}|\W{0,3})$`,                      // a count, or punctuation

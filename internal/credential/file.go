@@ -2,21 +2,21 @@ package credential
 
 import (
 	"path"
-	"regexp"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/textfile"
 )
 
 var (
 	// storeName matches the names of env files, key stores, and the files in which programs keep their logins.
-	storeName = regexp.MustCompile(`(?i)^\.env|\.(env|key|p12|pfx|jks|keystore|keytab|kdbx)$|` +
+	storeName = lazyregexp.New(`(?i)^\.env|\.(env|key|p12|pfx|jks|keystore|keytab|kdbx)$|` +
 		`(^|[._])(netrc|pgpass|htpasswd|htdigest|erlang\.cookie)$|^(userlist\.txt|shadow|sasl_passwd)$`)
 	// secretsName matches names that say what a file holds, such as secrets.yaml or db_password.txt.
-	secretsName = regexp.MustCompile(`(?i)(^|[._-])(secrets?|credentials?|passwords?|tokens?|api[_-]?keys?|keyfile)` +
+	secretsName = lazyregexp.New(`(?i)(^|[._-])(secrets?|credentials?|passwords?|tokens?|api[_-]?keys?|keyfile)` +
 		`((\.\w+)?\.(ya?ml|json|toml|ini|conf|cfg|properties|xml|txt))?$`)
-	sourceCode = regexp.MustCompile(`(?i)\.([cm]?js|[jt]sx|ts|vue|py|php|rb|go|java|lua|pl|exs?|sql|html?|s?css|map)$`)
-	envLine    = regexp.MustCompile(`^(export +)?[A-Z_][A-Z0-9_]*=`)
+	sourceCode = lazyregexp.New(`(?i)\.([cm]?js|[jt]sx|ts|vue|py|php|rb|go|java|lua|pl|exs?|sql|html?|s?css|map)$`)
+	envLine    = lazyregexp.New(`^(export +)?[A-Z_][A-Z0-9_]*=`)
 	// keyMarks are in the private keys of PEM and OpenSSH, PGP, age, PuTTY, WireGuard and OpenVPN.
 	keyMarks = []string{
 		"PRIVATE KEY---", "PRIVATE KEY BLOCK---", "AGE-SECRET-KEY-", "PuTTY-User-Key", "PrivateKey =",

@@ -2,8 +2,9 @@ package credential
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // minToken is the length of the shortest text that token matches.
@@ -11,7 +12,7 @@ const minToken = 20
 
 // token matches the tokens that say who has issued them: GitHub, GitLab, npm, Slack, Stripe, Vault, SendGrid, Google
 // and AWS, and JSON Web Tokens.
-var token = regexp.MustCompile(`^((gh[pousr]_|github_pat_|glpat-|npm_|xox[abpr]-|[sr]k_live_|sk-|hvs\.|SG\.|AIza).+|` +
+var token = lazyregexp.New(`^((gh[pousr]_|github_pat_|glpat-|npm_|xox[abpr]-|[sr]k_live_|sk-|hvs\.|SG\.|AIza).+|` +
 	`AKIA[A-Z0-9]{16}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+)$`)
 
 func isToken(word string) bool {
@@ -22,37 +23,37 @@ func isToken(word string) bool {
 // only tried on the lines that contain its hint, in any case.
 var patterns = []struct {
 	hint    string
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 }{
 	// The password of a URL. People don't always escape its slashes, but a number before a slash is a port.
-	{"://", regexp.MustCompile(`://[^/:\s"'{]*:(\d+|\d*[^\d/\s"'][^\s"']*?)@[^@/\s"',]*(?:[/\s"',]|$)`)},
+	{"://", lazyregexp.New(`://[^/:\s"'{]*:(\d+|\d*[^\d/\s"'][^\s"']*?)@[^@/\s"',]*(?:[/\s"',]|$)`)},
 	// A token in the place of the user.
-	{"://", regexp.MustCompile(`://([\w-]{20,})@`)},
+	{"://", lazyregexp.New(`://([\w-]{20,})@`)},
 	// The address of MySQL in Go.
-	{"@tcp(", regexp.MustCompile(`\w:([^\s"']+)@tcp\(`)},
+	{"@tcp(", lazyregexp.New(`\w:([^\s"']+)@tcp\(`)},
 	// The webhooks of Slack and Discord.
-	{"hooks", regexp.MustCompile(`(?:hooks\.slack\.com/services/\w+|/api/webhooks)/\w+/([\w-]+)`)},
-	{"authorization", regexp.MustCompile(`(?i)authorization\W+(?:bearer|basic|token) +([\w.~+/=-]+)`)},
-	{"identified", regexp.MustCompile(`(?i)identified (?:with \w+ )?by +['"]([^'"]+)`)},      // MySQL
-	{"password", regexp.MustCompile(`\b(?:login|user) +\S+ +(?:insecure-)?password +(\S+)`)}, // .netrc, HAProxy
-	{"stats auth", regexp.MustCompile(`stats auth +[^:\s]+:(\S+)`)},                          // HAProxy
-	{"--", regexp.MustCompile(`--(?:password|requirepass|token) +([^\s"'-][^\s;]*)`)},        // a command's flag
-	{"user ", regexp.MustCompile(`^user \S+ .*?>(\S+)`)},                                     // Redis's ACLs
-	{`"auth"`, regexp.MustCompile(`"auth": *"([A-Za-z0-9+/=]{12,})"`)},                       // Docker's logins
-	{"${", regexp.MustCompile(`(?i)\$\{\w*(?:password|secret|token):-?([^?+=}-][^}]*)\}`)},   // a variable's default
+	{"hooks", lazyregexp.New(`(?:hooks\.slack\.com/services/\w+|/api/webhooks)/\w+/([\w-]+)`)},
+	{"authorization", lazyregexp.New(`(?i)authorization\W+(?:bearer|basic|token) +([\w.~+/=-]+)`)},
+	{"identified", lazyregexp.New(`(?i)identified (?:with \w+ )?by +['"]([^'"]+)`)},      // MySQL
+	{"password", lazyregexp.New(`\b(?:login|user) +\S+ +(?:insecure-)?password +(\S+)`)}, // .netrc, HAProxy
+	{"stats auth", lazyregexp.New(`stats auth +[^:\s]+:(\S+)`)},                          // HAProxy
+	{"--", lazyregexp.New(`--(?:password|requirepass|token) +([^\s"'-][^\s;]*)`)},        // a command's flag
+	{"user ", lazyregexp.New(`^user \S+ .*?>(\S+)`)},                                     // Redis's ACLs
+	{`"auth"`, lazyregexp.New(`"auth": *"([A-Za-z0-9+/=]{12,})"`)},                       // Docker's logins
+	{"${", lazyregexp.New(`(?i)\$\{\w*(?:password|secret|token):-?([^?+=}-][^}]*)\}`)},   // a variable's default
 	{":5432:", pgpassLine},
 	{":*:", pgpassLine},
 	// Redis Sentinel, and the logins in the commands of Redis, curl and MySQL.
-	{"auth-pass", regexp.MustCompile(`sentinel +auth-pass +\S+ +["']?([^\s"']+)`)},
-	{"-cli ", regexp.MustCompile(`\b(?:redis|valkey)-cli (?:[^|;&]*? )?-a +["']?([^\s"'$][^\s"';]*)`)},
-	{"curl ", regexp.MustCompile(`\bcurl (?:[^|;&]*? )?(?:-u *|--user +)["']?[\w.@-]+:([^\s"']+)`)},
-	{" -p", regexp.MustCompile(`\b(?:mysql|mariadb)(?:-?dump|-?admin)? (?:[^|;&]*? )?-p["']?([^\s"'$][^\s"']*)`)},
+	{"auth-pass", lazyregexp.New(`sentinel +auth-pass +\S+ +["']?([^\s"']+)`)},
+	{"-cli ", lazyregexp.New(`\b(?:redis|valkey)-cli (?:[^|;&]*? )?-a +["']?([^\s"'$][^\s"';]*)`)},
+	{"curl ", lazyregexp.New(`\bcurl (?:[^|;&]*? )?(?:-u *|--user +)["']?[\w.@-]+:([^\s"']+)`)},
+	{" -p", lazyregexp.New(`\b(?:mysql|mariadb)(?:-?dump|-?admin)? (?:[^|;&]*? )?-p["']?([^\s"'$][^\s"']*)`)},
 	// Hashes of passwords, which can be cracked.
-	{"$", regexp.MustCompile(`(\$(?:2[aby]|apr1|argon2id?|[1567y])\$[\w./$=,+]{20,})`)},
-	{"scram-sha-256$", regexp.MustCompile(`(SCRAM-SHA-256\$\d+:[\w+/=$:]+)`)},
+	{"$", lazyregexp.New(`(\$(?:2[aby]|apr1|argon2id?|[1567y])\$[\w./$=,+]{20,})`)},
+	{"scram-sha-256$", lazyregexp.New(`(SCRAM-SHA-256\$\d+:[\w+/=$:]+)`)},
 }
 
-var pgpassLine = regexp.MustCompile(`^[\w.*-]+:(?:\d+|\*):[\w*-]+:[\w*-]+:(\S+)`)
+var pgpassLine = lazyregexp.New(`^[\w.*-]+:(?:\d+|\*):[\w*-]+:[\w*-]+:(\S+)`)
 
 func findByPatterns(text string) (found []string) {
 	for line := range strings.Lines(text) {
@@ -79,10 +80,10 @@ func withUnescaped(part string) []string {
 
 var (
 	// urlParts matches a URL. Its groups are the user, if that has no password, and all that follows the host.
-	urlParts = regexp.MustCompile(`://(?:([^/:@\s]+):?@)?[^/?#\s"']*([^\s"']*)`)
+	urlParts = lazyregexp.New(`://(?:([^/:@\s]+):?@)?[^/?#\s"']*([^\s"']*)`)
 	// ordinaryPart matches what is more likely the name of a user, a database or an option than a token.
-	ordinaryPart = regexp.MustCompile(`^(.{0,7}|[a-z]{1,15}([_.-][a-z]{1,15})*)$`)
-	optionName   = regexp.MustCompile(`[?&;][\w.-]+=`)
+	ordinaryPart = lazyregexp.New(`^(.{0,7}|[a-z]{1,15}([_.-][a-z]{1,15})*)$`)
+	optionName   = lazyregexp.New(`[?&;][\w.-]+=`)
 )
 
 // URLTokens returns the parts of the URLs in a text that may be tokens. It is for a text that is known to be secret,

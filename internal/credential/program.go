@@ -1,9 +1,10 @@
 package credential
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // FindInVariable returns the credentials in an environment variable: those within its value, and the whole value if
@@ -50,12 +51,12 @@ func findAfterFlags(script string) (found []string) {
 	return found
 }
 
-var flagName = regexp.MustCompile(`^-[\w.-]+$`)
+var flagName = lazyregexp.New(`^-[\w.-]+$`)
 
 func isFlag(arg string) bool { return flagName.MatchString(arg) }
 
 // switchFlag matches the flags that take no value although they are named like a credential, such as --no-password.
-var switchFlag = regexp.MustCompile(`^--?(no|skip|ask|prompt|allow|use|with|without|enable|disable|generate)-`)
+var switchFlag = lazyregexp.New(`^--?(no|skip|ask|prompt|allow|use|with|without|enable|disable|generate)-`)
 
 // isCredentialFlag reports whether an argument is a flag, and the next one is a credential that belongs to it.
 func isCredentialFlag(arg, next string) bool {

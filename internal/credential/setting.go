@@ -1,9 +1,10 @@
 package credential
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // maxContext is how many bytes before and after a name are read. A minified file is one long line.
@@ -12,17 +13,17 @@ const maxContext = 1024
 // These match what stands between the name of a setting and its value.
 var (
 	// As in env files, INI, TOML, JSON, PHP and YAML, where the value may be a block on the next line.
-	assignment   = regexp.MustCompile(`^["']?\]?[ \t]*(:[ \t]+[|>][+-]?\n|=>|:=|=|:)[ \t]*`)
-	nextArgument = regexp.MustCompile(`^["'][ \t]*,\s*`)                // define('DB_PASSWORD', 'x')
-	valueField   = regexp.MustCompile(`^["']?,?\s+"?value"?[=:][ \t]*`) // <add key="password" value="x"/>
+	assignment   = lazyregexp.New(`^["']?\]?[ \t]*(:[ \t]+[|>][+-]?\n|=>|:=|=|:)[ \t]*`)
+	nextArgument = lazyregexp.New(`^["'][ \t]*,\s*`)                // define('DB_PASSWORD', 'x')
+	valueField   = lazyregexp.New(`^["']?,?\s+"?value"?[=:][ \t]*`) // <add key="password" value="x"/>
 )
 
 var (
-	quoted       = regexp.MustCompile(`^("(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*')`)
-	longToken    = regexp.MustCompile(`^["']([\w+/=.~\\-]{512,})$`)
-	elementText  = regexp.MustCompile(`^"?>\s*(?:<!\[CDATA\[)?([^<\n]+?)(?:\]\]>)?\s*</`)
-	functionCall = regexp.MustCompile(`^[a-z][\w.]*[(\[]($|["')$])`)
-	comment      = regexp.MustCompile(`[ \t]+#.*`)
+	quoted       = lazyregexp.New(`^("(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*')`)
+	longToken    = lazyregexp.New(`^["']([\w+/=.~\\-]{512,})$`)
+	elementText  = lazyregexp.New(`^"?>\s*(?:<!\[CDATA\[)?([^<\n]+?)(?:\]\]>)?\s*</`)
+	functionCall = lazyregexp.New(`^[a-z][\w.]*[(\[]($|["')$])`)
+	comment      = lazyregexp.New(`[ \t]+#.*`)
 )
 
 // valuesOf returns the readings of the value that a name is given, if any. before and after are the text around the
@@ -44,7 +45,7 @@ func valuesOf(before, after string, isCode bool) []string {
 			return element[1:]
 		}
 	}
-	for _, separator := range []*regexp.Regexp{valueField, assignment} {
+	for _, separator := range []*lazyregexp.Regexp{valueField, assignment} {
 		if between := separator.FindString(after); between != "" {
 			return readValue(after[len(between):], startsLine, isCode)
 		}

@@ -1,18 +1,19 @@
 package credential
 
 import (
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 var (
-	itemPrefix      = regexp.MustCompile(`^\s*(-\s+)+`)
-	settingPrefix   = regexp.MustCompile(`^\s*(export\s+)?["']?[\w.-]+["']?\s*[=:]\s*`)
-	directivePrefix = regexp.MustCompile(`^\s*\w[\w.-]*[ \t]+`)
+	itemPrefix      = lazyregexp.New(`^\s*(-\s+)+`)
+	settingPrefix   = lazyregexp.New(`^\s*(export\s+)?["']?[\w.-]+["']?\s*[=:]\s*`)
+	directivePrefix = lazyregexp.New(`^\s*\w[\w.-]*[ \t]+`)
 	// stringInLine matches a string in its second group. If it is a name, the first or the third group matches, too.
-	stringInLine = regexp.MustCompile(`(define\(\s*)?("(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')(\]?\s*[:=])?`)
+	stringInLine = lazyregexp.New(`(define\(\s*)?("(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')(\]?\s*[:=])?`)
 	// flowKey matches a key in YAML's {name: value}.
-	flowKey = regexp.MustCompile(`^[\w.-]+:(\s+|$)`)
+	flowKey = lazyregexp.New(`^[\w.-]+:(\s+|$)`)
 )
 
 // Values returns the values in a text, whatever their names. It reads lines such as NAME=value, `name: value` and

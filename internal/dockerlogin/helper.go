@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"time"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 )
 
 // HelperPrefix is what the program of a credential helper is called, before the helper's name.
 const HelperPrefix = "docker-credential-"
 
-var helperName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
+var helperName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 // CheckHelper returns an error unless name can only stand for a credential helper in PATH.
 func CheckHelper(name string) error {

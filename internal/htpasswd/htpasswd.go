@@ -8,10 +8,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"orch/internal/lazyregexp"
 )
 
 // User is an entry of a file. Its hash is empty if the line has none.
@@ -50,12 +51,12 @@ func parseLine(line string, number int) (users []User) {
 }
 
 var (
-	hashes = regexp.MustCompile(`^(\$2[a-z]?\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}` +
+	hashes = lazyregexp.New(`^(\$2[a-z]?\$(0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}` +
 		`|\{SHA\}[+/A-Za-z0-9]{27}=` +
 		`|\$(apr)?1\$[^$]{0,8}\$[./A-Za-z0-9]{22}` +
 		`|\$5\$(rounds=[1-9]\d{3,8}\$)?[^$]{0,16}\$[./A-Za-z0-9]{43}` +
 		`|\$6\$(rounds=[1-9]\d{3,8}\$)?[^$]{0,16}\$[./A-Za-z0-9]{86})$`)
-	schemes = regexp.MustCompile(`^(\$(2[a-z]?|apr1|1|5|6)\$|\{SHA\})`)
+	schemes = lazyregexp.New(`^(\$(2[a-z]?|apr1|1|5|6)\$|\{SHA\})`)
 )
 
 // IsSupported reports whether a hash is complete and of a kind that Matches can check.

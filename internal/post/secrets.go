@@ -3,10 +3,11 @@ package post
 import (
 	"encoding/base64"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"orch/internal/lazyregexp"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 	minPiece, maxPiece = 4, 8
 )
 
-var word = regexp.MustCompile(`[\pL\pN]+`)
+var word = lazyregexp.New(`[\pL\pN]+`)
 
 // secrets are the words of a URL that may belong to a token, in lower case. Services put tokens anywhere, so these are
 // all words except those of the host. Comparing words finds a token however its punctuation was escaped.
@@ -62,7 +63,7 @@ func (s secrets) excerpt(text string) string {
 func (s secrets) find(text string) []bool {
 	hidden := make([]bool, len(text))
 	hide := func(from, to int) { copy(hidden[from:], slices.Repeat([]bool{true}, to-from)) }
-	for _, at := range word.FindAllStringIndex(text, -1) {
+	for _, at := range word.Compiled().FindAllStringIndex(text, -1) {
 		if slices.Contains(s, text[at[0]:at[1]]) {
 			hide(at[0], at[1])
 		}

@@ -5,9 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // findings is what `restic check` has said. Each text is its first message of that kind, or "".
@@ -21,12 +22,12 @@ type findings struct {
 }
 
 var (
-	wrongIndexWords = regexp.MustCompile(`^pack \w+: (does not exist|unexpected file size)|^error: error loading index`)
-	gapWords        = regexp.MustCompile(`not found in (repository|index)$`)
-	unreadableWords = regexp.MustCompile(`ciphertext verification failed|(invalid|wrong) data returned`)
-	corruptPack     = regexp.MustCompile(
+	wrongIndexWords = lazyregexp.New(`^pack \w+: (does not exist|unexpected file size)|^error: error loading index`)
+	gapWords        = lazyregexp.New(`not found in (repository|index)$`)
+	unreadableWords = lazyregexp.New(`ciphertext verification failed|(invalid|wrong) data returned`)
+	corruptPack     = lazyregexp.New(
 		`(?:ID does not match, want|^pack) ([0-9a-f]{64})(?:, got| contains \d+ errors)`)
-	corruptSnapshot = regexp.MustCompile(`(?:^error: .*<snapshot/|load snapshot )([0-9a-f]+).*` +
+	corruptSnapshot = lazyregexp.New(`(?:^error: .*<snapshot/|load snapshot )([0-9a-f]+).*` +
 		`(invalid data returned|too short|ciphertext verification failed)`)
 )
 

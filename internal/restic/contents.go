@@ -7,10 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"orch/internal/lazyregexp"
 )
 
 // listTimeout is how long a look at a target without restic may take.
@@ -21,9 +22,9 @@ var ownFolders = []string{"keys", "snapshots", "index", "data"}
 
 // These match paths within a repository.
 var (
-	keyPath    = regexp.MustCompile(`^keys/[0-9a-f]{64}$`)
-	dataPath   = regexp.MustCompile(`^(snapshots|index|data/..)/[0-9a-f]{64}$`)
-	packFolder = regexp.MustCompile(`^data/[0-9a-f]{2}$`)
+	keyPath    = lazyregexp.New(`^keys/[0-9a-f]{64}$`)
+	dataPath   = lazyregexp.New(`^(snapshots|index|data/..)/[0-9a-f]{64}$`)
+	packFolder = lazyregexp.New(`^data/[0-9a-f]{2}$`)
 )
 
 // contents is what a repository's place holds, as far as that shows without a password.
@@ -126,7 +127,7 @@ func listOnDisk(ctx context.Context, root string, folders []string) ([]string, e
 
 // sftpNotFound matches what sftp(1) says about a path that it can't stat. It has other words for a folder that it can't
 // read, and for a lost connection.
-var sftpNotFound = regexp.MustCompile(`Can't ls: ".*" not found`)
+var sftpNotFound = lazyregexp.New(`Can't ls: ".*" not found`)
 
 func (r Repository) listOverSFTP(ctx context.Context, l Location, folders []string) ([]string, error) {
 	var script strings.Builder

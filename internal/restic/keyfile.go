@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/internal/atomicfile"
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 	"orch/internal/textfile"
 )
@@ -17,9 +17,9 @@ import (
 const maxKeyFile = 1 << 20
 
 var (
-	trailingComment = regexp.MustCompile(`\s+#.*`)
+	trailingComment = lazyregexp.New(`\s+#.*`)
 	// typesetBoundary matches the first or last line of a PEM block with an en or em dash.
-	typesetBoundary = regexp.MustCompile(`[–—]-*(BEGIN|END) `)
+	typesetBoundary = lazyregexp.New(`[–—]-*(BEGIN|END) `)
 )
 
 // KeyFile has all that is needed to read a target's backups without the cluster.

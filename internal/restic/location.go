@@ -8,11 +8,12 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
+
+	"orch/internal/lazyregexp"
 )
 
 // The variables that Access.Env may have.
@@ -43,9 +44,9 @@ type Location struct {
 }
 
 var (
-	sshName = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:@-]*$`)
+	sshName = lazyregexp.New(`^[A-Za-z0-9_:][A-Za-z0-9_.:@-]*$`)
 	// layout splits the URL of a repository into the target's URL and the path below it.
-	layout = regexp.MustCompile(`^(.*)/(volumes/[^/]+/[^/]+|cluster|probe)$`)
+	layout = lazyregexp.New(`^(.*)/(volumes/[^/]+/[^/]+|cluster|probe)$`)
 )
 
 // ParseURL checks the URL of a target or a repository. Its errors don't repeat the URL, which may have a password.

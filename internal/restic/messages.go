@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"unicode"
+
+	"orch/internal/lazyregexp"
 )
 
 var (
@@ -35,43 +36,43 @@ const replaceHint = "`orch backup target add NAME URL --replace` "
 // wrong with the target or the node comes before any conclusion about the repository.
 var causes = []struct {
 	kind   error
-	words  *regexp.Regexp
+	words  *lazyregexp.Regexp
 	advice string
 }{
-	{errHostKey, regexp.MustCompile(`Host key verification failed`), replaceHint + "stores a new one"},
-	{errCertificate, regexp.MustCompile(`x509: `), "--cacert names the certificate of its CA"},
-	{errFull, regexp.MustCompile(`(?i)Save\(<.*(no space left|quota|storage full|minimum free|cap exceeded)|` +
+	{errHostKey, lazyregexp.New(`Host key verification failed`), replaceHint + "stores a new one"},
+	{errCertificate, lazyregexp.New(`x509: `), "--cacert names the certificate of its CA"},
+	{errFull, lazyregexp.New(`(?i)Save\(<.*(no space left|quota|storage full|minimum free|cap exceeded)|` +
 		`[0-9a-f]{64}-tmp-\d+: (no space left|disk quota)`), "make room there, or keep fewer backups"},
-	{errUnwritable, regexp.MustCompile(`Save\(<.*SSH_FX_FAILURE`), ""}, // SFTP has no code for a full disk
-	{errDiskFull, regexp.MustCompile(`no space left on device|disk quota exceeded`), ""},
-	{errDenied, regexp.MustCompile(`(?i)Access Denied|Access Key Id|signature we calculated|403 Forbidden|Load key "|` +
+	{errUnwritable, lazyregexp.New(`Save\(<.*SSH_FX_FAILURE`), ""}, // SFTP has no code for a full disk
+	{errDiskFull, lazyregexp.New(`no space left on device|disk quota exceeded`), ""},
+	{errDenied, lazyregexp.New(`(?i)Access Denied|Access Key Id|signature we calculated|403 Forbidden|Load key "|` +
 		`Permission denied \(|(: |401 )Unauthorized$`), replaceHint + "changes its credentials"},
-	{errSignature, regexp.MustCompile(`Signature validation failed`), // Backblaze B2
+	{errSignature, lazyregexp.New(`Signature validation failed`), // Backblaze B2
 		replaceHint + "changes its credentials"},
-	{errDenied, regexp.MustCompile(`(?i)(Save\(<|config file|create repository|/locks/).*` +
+	{errDenied, lazyregexp.New(`(?i)(Save\(<|config file|create repository|/locks/).*` +
 		`(permission denied|read-only file)`), ""},
-	{errRegion, regexp.MustCompile(`400 Bad Request|301 Moved Permanently|the region \S+ is wrong`),
+	{errRegion, lazyregexp.New(`400 Bad Request|301 Moved Permanently|the region \S+ is wrong`),
 		"check that " + Region + " and the host in the URL name the bucket's region"},
-	{errArchived, regexp.MustCompile(`not valid for the (object's storage class|current state of the object)`),
+	{errArchived, lazyregexp.New(`not valid for the (object's storage class|current state of the object)`),
 		"bring the objects back to a standard storage class, and remove the lifecycle rule that archives them"},
-	{errDown, regexp.MustCompile(`server gave HTTP response to HTTPS client`),
+	{errDown, lazyregexp.New(`server gave HTTP response to HTTPS client`),
 		"for a server without TLS, write the URL as s3:http://HOST/BUCKET/PATH"},
-	{errThrottled, regexp.MustCompile(`(?i)reduce your (\w+ )?request|SlowDown|Too Many Requests`), ""},
-	{ErrWrongPassword, regexp.MustCompile(`wrong password or no key found`), ""},
-	{ErrLocked, regexp.MustCompile(`repository is already locked`), ""},
-	{errDown, regexp.MustCompile(`dial tcp: lookup ([^ .]+[ :]|.*no such host)`),
+	{errThrottled, lazyregexp.New(`(?i)reduce your (\w+ )?request|SlowDown|Too Many Requests`), ""},
+	{ErrWrongPassword, lazyregexp.New(`wrong password or no key found`), ""},
+	{ErrLocked, lazyregexp.New(`repository is already locked`), ""},
+	{errDown, lazyregexp.New(`dial tcp: lookup ([^ .]+[ :]|.*no such host)`),
 		"check the host in the URL: it comes before the bucket, as in s3:s3.amazonaws.com/BUCKET/PATH"},
-	{errDown, regexp.MustCompile(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
+	{errDown, lazyregexp.New(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
 		`i/o timeout|resolve hostname|Service (Unavailable|is unable)|Bad Gateway|an internal error|` +
 		`ssh command exited|start the sftp session`), ""},
-	{ErrNoRepository, regexp.MustCompile(`(unable to open config file: |^Stat\(<config/).*` + notFound +
+	{ErrNoRepository, lazyregexp.New(`(unable to open config file: |^Stat\(<config/).*` + notFound +
 		`|repository does not exist`), ""},
 	{ErrNoSnapshot,
-		regexp.MustCompile(`no matching ID found|(Load\(<snapshot/|failed to find snapshot).*` + notFound), ""},
-	{errLeftoverKey, regexp.MustCompile(`repository already contains keys`), ""},
-	{errWrongKey, regexp.MustCompile(`config or key \w+ is damaged`),
+		lazyregexp.New(`no matching ID found|(Load\(<snapshot/|failed to find snapshot).*` + notFound), ""},
+	{errLeftoverKey, lazyregexp.New(`repository already contains keys`), ""},
+	{errWrongKey, lazyregexp.New(`config or key \w+ is damaged`),
 		"if it has never had a backup, its creation was interrupted: delete its folder on the target"},
-	{ErrDamaged, regexp.MustCompile(`ciphertext verification failed|not found in (repository|index)|[uU]nknown blob|` +
+	{ErrDamaged, lazyregexp.New(`ciphertext verification failed|not found in (repository|index)|[uU]nknown blob|` +
 		`invalid data returned|wrong data returned|does not match id|config file has zero size|` +
 		`blob <\S+> not found|Data seems to be missing|` +
 		`(Load\(<(data|index)/|StreamPack).*(` + notFound + `|too short|range is not satisfiable)`),
@@ -83,8 +84,8 @@ var causes = []struct {
 const notFound = `(no such file or directory|file does not exist|specified (key|bucket) does not exist)`
 
 var (
-	skipped = regexp.MustCompile(`^Ignoring |could not load snapshot`)
-	gone    = regexp.MustCompile(`no matching ID found|` + notFound)
+	skipped = lazyregexp.New(`^Ignoring |could not load snapshot`)
+	gone    = lazyregexp.New(`no matching ID found|` + notFound)
 )
 
 // isSkip reports whether a message says that restic has ignored a snapshot that may exist. It exits with 0 then.
@@ -96,7 +97,7 @@ func isSkip(line string) bool {
 }
 
 // noise matches lines that add nothing: stack traces, and advice that isn't orch's.
-var noise = regexp.MustCompile(`^(github\.com/|golang\.org/|main\.|runtime\.|[^ ]+\.(go|s):\d+$|` +
+var noise = lazyregexp.New(`^(github\.com/|golang\.org/|main\.|runtime\.|[^ ]+\.(go|s):\d+$|` +
 	`Is there a repository|the .unlock. command|storage ID|(s3:|sftp:|/)[^ ]*$|@)|signal interrupt received`)
 
 // failure is an error of restic itself.
@@ -260,7 +261,7 @@ func (m *messages) quote() string {
 	return quote(slices.Compact([]string{m.lines[0], m.lines[len(m.lines)-1]})...)
 }
 
-var retrying = regexp.MustCompile(`^Fatal: | returned error, retrying after [^:]*`)
+var retrying = lazyregexp.New(`^Fatal: | returned error, retrying after [^:]*`)
 
 func quote(lines ...string) string {
 	for i, line := range lines {

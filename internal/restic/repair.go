@@ -8,10 +8,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Check says how closely Repair looks.
@@ -157,7 +158,7 @@ func (r Repository) checkPartWith(ctx context.Context, file string) (findings, e
 }
 
 // indexWords say that a file of the index is unreadable, or may be lost.
-var indexWords = regexp.MustCompile(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
+var indexWords = lazyregexp.New(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
 
 // readWithNewIndex rebuilds the index from the packs, and repeats a read that has failed with the given messages.
 func (r Repository) readWithNewIndex(ctx context.Context, c call, msgs *messages) (*messages, error) {

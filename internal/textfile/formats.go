@@ -3,17 +3,18 @@ package textfile
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // bareCR matches a CR that isn't part of a CRLF, unless it ends the text.
-var bareCR = regexp.MustCompile(`\r[^\r\n]`)
+var bareCR = lazyregexp.New(`\r[^\r\n]`)
 
 // MendCR is for formats whose parsers understand LF and CRLF, and keep the line endings within a string. It returns
 // LF(text) if a CR alone ends a line, and otherwise the text as it is, so that no string changes. quoted matches the
 // parts in which a CR doesn't end a line; it is nil if there are none.
-func MendCR(text []byte, quoted *regexp.Regexp) []byte {
+func MendCR(text []byte, quoted *lazyregexp.Regexp) []byte {
 	rest := text
 	if quoted != nil && bytes.IndexByte(text, '\r') >= 0 {
 		rest = quoted.ReplaceAll(text, []byte(`$1""`))
@@ -27,7 +28,7 @@ func MendCR(text []byte, quoted *regexp.Regexp) []byte {
 
 // quotedValue matches a line of a .env file up to the end of its value, if that is in quotes. Its group is the line
 // ending before it.
-var quotedValue = regexp.MustCompile(`(?s)(^|[\r\n])[^#=:\r\n]*[=:][ \t]*(?:"(?:\\.|[^"\\])*"|'[^']*')`)
+var quotedValue = lazyregexp.New(`(?s)(^|[\r\n])[^#=:\r\n]*[=:][ \t]*(?:"(?:\\.|[^"\\])*"|'[^']*')`)
 
 // Env is like Lenient for a .env file, but keeps CRLF. A quoted value of several lines, such as a key, thus has the
 // same bytes as with Compose.
@@ -40,8 +41,8 @@ func Env(b []byte) ([]byte, error) {
 func MendEnv(text []byte) []byte { return MendCR(text, quotedValue) }
 
 var (
-	tabIndent    = regexp.MustCompile(`^[ -]*\t`)
-	noBreakSpace = regexp.MustCompile(`^ *(?:-|(?:- )?[\w.-]+:)?\x{a0}`)
+	tabIndent    = lazyregexp.New(`^[ -]*\t`)
+	noBreakSpace = lazyregexp.New(`^ *(?:-|(?:- )?[\w.-]+:)?\x{a0}`)
 )
 
 // YAMLCause returns an *Error if a syntax error in a decoded text comes from a tab, or from what is pasted along from

@@ -1,9 +1,9 @@
 package analysis
 
 import (
-	"regexp"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/spelling"
 	"orch/playbooks/eval"
 )
@@ -15,7 +15,7 @@ type Fix struct {
 	Text  string // what replaces Span
 }
 
-var suggestion = regexp.MustCompile(`did you mean "\.?([^"]+)"`)
+var suggestion = lazyregexp.New(`did you mean "\.?([^"]+)"`)
 
 // FixOf returns the correction that a diagnostic suggests by "did you mean". ok is
 // false if it suggests none, or if the text has changed since.

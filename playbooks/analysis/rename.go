@@ -3,13 +3,13 @@ package analysis
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"orch/builtins"
+	"orch/internal/lazyregexp"
 )
 
-var identifier = regexp.MustCompile(`^[\pL_][\pL\pN_]*$`)
+var identifier = lazyregexp.New(`^[\pL_][\pL\pN_]*$`)
 
 // Renamable returns the range of the name at an offset, or an error if it can't be
 // renamed.

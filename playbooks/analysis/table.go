@@ -1,12 +1,12 @@
 package analysis
 
 import (
-	"regexp"
 	"strings"
 
 	"go.starlark.net/syntax"
 
 	"orch/builtins"
+	"orch/internal/lazyregexp"
 )
 
 // tableOf returns a function of a playbook in the form of the builtins' tables. The
@@ -41,7 +41,7 @@ func (d *Doc) source(e syntax.Expr) string {
 	return strings.Join(strings.Fields(d.Text[d.offset(start):d.offset(end)]), " ")
 }
 
-var argument = regexp.MustCompile(`^(\w+)(?: \([^)]*\))?: *(.*)$`)
+var argument = lazyregexp.New(`^(\w+)(?: \([^)]*\))?: *(.*)$`)
 
 // docstring returns the text that a block starts with, and the documentation of
 // parameters that it has.

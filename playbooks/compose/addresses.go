@@ -1,18 +1,19 @@
 package compose
 
 import (
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // orch chooses the addresses of tasks, so a static address of the project has to give way to its service's name.
 
 var (
-	ipv4 = regexp.MustCompile(`\b[0-9]{1,3}(\.[0-9]{1,3}){3}\b`)
+	ipv4 = lazyregexp.New(`\b[0-9]{1,3}(\.[0-9]{1,3}){3}\b`)
 	// hostVariable matches the names of variables whose whole value is likely to be a host, such as DB_HOST.
-	hostVariable = regexp.MustCompile(`(?i)host|server|addr|url|uri|endpoint|broker|node|dsn|upstream|proxy|connect`)
+	hostVariable = lazyregexp.New(`(?i)host|server|addr|url|uri|endpoint|broker|node|dsn|upstream|proxy|connect`)
 	// asHost matches an address where a host name can stand instead: in a URL, or before a port.
-	asHost = regexp.MustCompile(`(://|@)[0-9.]{7,15}($|[:/?,\s"'])|(^|[\s,="'])[0-9.]{7,15}:[0-9]{2,5}\b`)
+	asHost = lazyregexp.New(`(://|@)[0-9.]{7,15}($|[:/?,\s"'])|(^|[\s,="'])[0-9.]{7,15}:[0-9]{2,5}\b`)
 )
 
 // recordStaticAddresses records the addresses that a service asks for.

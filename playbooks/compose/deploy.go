@@ -1,8 +1,9 @@
 package compose
 
 import (
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // readDeploy reads deploy, whose parts are arguments of their own in orch.
@@ -77,7 +78,7 @@ func (im *importer) readPlacement(s *service, at []string, v any) {
 	}
 }
 
-var comparison = regexp.MustCompile(`\s*(==|!=)\s*`)
+var comparison = lazyregexp.New(`\s*(==|!=)\s*`)
 
 // constraint returns a constraint of Swarm with orch's names for attributes, and with spaces around its operator.
 func constraint(swarm string) text {

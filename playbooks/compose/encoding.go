@@ -3,11 +3,12 @@ package compose
 import (
 	"bytes"
 	"fmt"
-	"regexp"
+
+	"orch/internal/lazyregexp"
 )
 
 // foreignByte matches how quote writes a byte that isn't UTF-8, in a line that isn't a comment.
-var foreignByte = regexp.MustCompile(`^\s*` +
+var foreignByte = lazyregexp.New(`^\s*` +
 	`(?:[^#\s].*[^\\]|[^#\s\\])?` + // any text that neither starts with # nor ends with a backslash
 	`(?:\\\\)*` + // escaped backslashes, so that the next one starts an escape
 	`\\x([89a-f][0-9a-f])`) // a byte outside ASCII

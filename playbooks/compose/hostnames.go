@@ -2,10 +2,11 @@ package compose
 
 import (
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // claim is a name by which Docker's DNS knows a service.
@@ -18,7 +19,7 @@ type claim struct {
 	partial bool
 }
 
-var aliasName = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
+var aliasName = lazyregexp.New(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
 
 // addAliases gives each service the other names that it has under Compose. As in Docker, a name that several services
 // share resolves to all of them.

@@ -3,10 +3,11 @@ package compose
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"orch/internal/lazyregexp"
 )
 
 // This file turns values of Compose into those of the same kind in a playbook. A variable that is all of a value gets
@@ -118,7 +119,7 @@ func boolean(b bool) node {
 	return nil
 }
 
-var size = regexp.MustCompile(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([kmgtKMGT]?)i?[bB]?\s*$`)
+var size = lazyregexp.New(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([kmgtKMGT]?)i?[bB]?\s*$`)
 
 var binaryUnits = []struct {
 	bytes int64

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 func (l *legacy) commandWords(at []string, words []any) []text {
@@ -121,7 +122,7 @@ func (l *legacy) earlyWords(s *service, words []text) []text {
 	return []text{"sh", "-c", line}
 }
 
-var continuesName = regexp.MustCompile(`^\w`)
+var continuesName = lazyregexp.New(`^\w`)
 
 // forShell returns a script with $NAME instead of secrets.
 func (l *legacy) forShell(s *service, t text) text {

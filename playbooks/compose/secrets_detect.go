@@ -1,11 +1,11 @@
 package compose
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/internal/credential"
+	"orch/internal/lazyregexp"
 )
 
 // This file finds the passwords, tokens and keys of a project.
@@ -25,7 +25,7 @@ var harmless = []string{
 }
 
 // boundary matches what separates the words of a name, also in camelCase.
-var boundary = regexp.MustCompile(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
+var boundary = lazyregexp.New(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
 
 // isSecretName reports whether a variable of this name holds a secret.
 func isSecretName(name string) bool {
@@ -64,7 +64,7 @@ func looksRandom(s string) bool {
 }
 
 // credentials matches the password in a URL.
-var credentials = regexp.MustCompile(`(://[^/@:\s]*:)([^/@\s]+)(@)`)
+var credentials = lazyregexp.New(`(://[^/@:\s]*:)([^/@\s]+)(@)`)
 
 // mayHoldSecret reports whether the string at a path can have a secret's value in a playbook.
 func mayHoldSecret(path []string) bool {

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 var (
-	invalidInLabel = regexp.MustCompile(`[^a-z0-9]+`)
-	invalidInName  = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
+	invalidInLabel = lazyregexp.New(`[^a-z0-9]+`)
+	invalidInName  = lazyregexp.New(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
 )
 
 // nameOwnSecret names a secret that belongs to the stack.

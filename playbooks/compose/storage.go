@@ -2,10 +2,11 @@ package compose
 
 import (
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"orch/internal/lazyregexp"
 )
 
 // readVolumes reads what a service mounts.
@@ -48,7 +49,7 @@ func (im *importer) readMountOptions(m *mounted, at []string, options any) {
 }
 
 // drive matches what Compose's parser reads as a path of Windows.
-var drive = regexp.MustCompile(`^(\./)?[a-zA-Z]:(/|$)`)
+var drive = lazyregexp.New(`^(\./)?[a-zA-Z]:(/|$)`)
 
 // isTakenForDrive reports whether Compose's parser has misread a mount such as d:/data. It takes that for one path,
 // which becomes the target, or the source if :ro follows.

@@ -1,9 +1,10 @@
 package compose
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // A text such as {{.Task.Slot}} has two meanings. Docker Swarm fills it in for each task, whereas Docker Compose passes
@@ -16,7 +17,7 @@ import (
 const verbatimKey = "x-orch-verbatim"
 
 // swarmField matches the fields of Docker Swarm's templates.
-var swarmField = regexp.MustCompile(`\.(Task|Node|Service)\.[A-Z][A-Za-z]*`)
+var swarmField = lazyregexp.New(`\.(Task|Node|Service)\.[A-Z][A-Za-z]*`)
 
 // isVerbatim reports whether the templates at a path are meant for the program.
 func (im *importer) isVerbatim(path []string) bool {

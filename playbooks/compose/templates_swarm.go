@@ -3,9 +3,10 @@ package compose
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Swarm's templates are defined by Context in moby/swarmkit's template/context.go, and their places by
@@ -61,7 +62,7 @@ var templates = map[string]string{
 }
 
 // template matches a template with a single field, such as {{ .Task.Slot }}, and captures the field.
-var template = regexp.MustCompile(`{{\s*(\.[A-Z][A-Za-z]+\.[A-Z][A-Za-z]+)\s*}}`)
+var template = lazyregexp.New(`{{\s*(\.[A-Z][A-Za-z]+\.[A-Z][A-Za-z]+)\s*}}`)
 
 // taskAttributes replaces templates such as {{.Task.Slot}} with uses of pseudo-variables such as task.slot, which the
 // printer writes by their names. Templates without a counterpart stay.
@@ -78,7 +79,7 @@ func (im *importer) taskAttributes(s string, path []string) text {
 }
 
 // constantTemplate matches the templates that are the same for all tasks: a service's label or ID, and the system.
-var constantTemplate = regexp.MustCompile(`{{\s*(?:index\s+\.Service\.Labels\s+["\x60]([^"\x60]+)["\x60]|` +
+var constantTemplate = lazyregexp.New(`{{\s*(?:index\s+\.Service\.Labels\s+["\x60]([^"\x60]+)["\x60]|` +
 	`\.Service\.Labels\.(\w+)|(\.Service\.ID|\.Node\.Platform\.OS))\s*}}`)
 
 // fillConstants replaces the templates in s, the string at a path, whose values the project has.

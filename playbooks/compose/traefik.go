@@ -3,9 +3,9 @@ package compose
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/playbooks/compose/traefik"
 )
 
@@ -60,7 +60,7 @@ func runsTraefik(s *service, imageName string) bool {
 }
 
 // traefikFlag tells that a service runs Traefik from an image of its own.
-var traefikFlag = regexp.MustCompile(`(?i)--(providers\.(docker|swarm)|entrypoints\.[\w-]+\.address)\b`)
+var traefikFlag = lazyregexp.New(`(?i)--(providers\.(docker|swarm)|entrypoints\.[\w-]+\.address)\b`)
 
 func (im *importer) traefikService(s *service) *traefik.Service {
 	owner := im.mainService(s)

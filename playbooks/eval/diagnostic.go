@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"go.starlark.net/syntax"
 
 	"orch/builtins"
+	"orch/internal/lazyregexp"
 )
 
 // Diagnostic is an error or a warning about a place in a playbook.
@@ -204,7 +204,7 @@ func byPlace(a, b Diagnostic) int {
 	return cmp.Or(strings.Compare(a.File, b.File), a.Line-b.Line, a.Col-b.Col, strings.Compare(a.Message, b.Message))
 }
 
-var didYouMean = regexp.MustCompile(` \(did you mean ([^?)]+)\??\)$`)
+var didYouMean = lazyregexp.New(` \(did you mean ([^?)]+)\??\)$`)
 
 // diagnosticsOf converts an error of the parser, resolver or interpreter.
 func diagnosticsOf(err error) []Diagnostic {

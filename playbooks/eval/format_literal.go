@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"go.starlark.net/syntax"
+
+	"orch/internal/lazyregexp"
 )
 
 // literals are strings that the formatter, which was made for BUILD files, doesn't
@@ -20,7 +22,7 @@ type literals struct {
 	raw  []string
 }
 
-var escapes = regexp.MustCompile(`[^\x00-\x7f]|\\[xuU0-7]`)
+var escapes = lazyregexp.New(`[^\x00-\x7f]|\\[xuU0-7]`)
 
 // hide replaces these literals in a source.
 func (l *literals) hide(f *syntax.File, src []byte) []byte {

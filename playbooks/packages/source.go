@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Kind is how the packages of a source are fetched.
@@ -24,9 +25,9 @@ const (
 const Placeholder = "{version}"
 
 var (
-	archiveName = regexp.MustCompile(`\.(tar|tar\.gz|tgz)$`)
-	scpAddress  = regexp.MustCompile(`^\w[\w.-]*@\w[\w.-]*:[^-].*$`)
-	hostAndPath = regexp.MustCompile(`^[\w-]+(\.[\w-]+)+/`)
+	archiveName = lazyregexp.New(`\.(tar|tar\.gz|tgz)$`)
+	scpAddress  = lazyregexp.New(`^\w[\w.-]*@\w[\w.-]*:[^-].*$`)
+	hostAndPath = lazyregexp.New(`^[\w-]+(\.[\w-]+)+/`)
 )
 
 // KindOf returns the kind of a source, or an error if it isn't one.

@@ -6,10 +6,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/textfile"
 )
 
@@ -30,7 +30,7 @@ type Pin struct {
 const noVersion = "-"
 
 // spacedFilePin matches the line of a file even if its path contains spaces.
-var spacedFilePin = regexp.MustCompile(`^(@.+) ([0-9a-f]{64})$`)
+var spacedFilePin = lazyregexp.New(`^(@.+) ([0-9a-f]{64})$`)
 
 // ParseSums reads an orch.sum.
 func ParseSums(text []byte) (*Sums, error) {

@@ -2,12 +2,12 @@ package packages
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/spelling"
 )
 
@@ -55,7 +55,7 @@ type Host struct {
 	Ops     []string // names of the functions of r, the argument of strategies
 }
 
-var hostRelease = regexp.MustCompile(`^v?(\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?)(?:\+.*)?$`)
+var hostRelease = lazyregexp.New(`^v?(\d+\.\d+\.\d+(?:-[0-9A-Za-z.-]+)?)(?:\+.*)?$`)
 
 // ExampleOrch is the version that the manual showed in module() before orch had versions. Files that copied it run on
 // any orch, so it isn't enforced; "0.9.0" is.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/control/rollout"
 	"orch/engine/simulate"
+	"orch/internal/lazyregexp"
 )
 
 // killEvery simulates the release again for each of its ops and each step of a move, with the leader killed
@@ -49,9 +49,9 @@ func killEvery(ctx context.Context, play *simulate.Play, steady *simulate.World,
 }
 
 var (
-	instant = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z`)
-	counted = regexp.MustCompile(`(\w+ [\d.e-]+( after [\d.e-]+)?( s)?,? )+of \d+( and \d+)? requests`)
-	watched = regexp.MustCompile(`the new version (failed \d+ of|got no requests) .*`)
+	instant = lazyregexp.New(`\d{4}-\d\d-\d\dT[0-9:]+Z`)
+	counted = lazyregexp.New(`(\w+ [\d.e-]+( after [\d.e-]+)?( s)?,? )+of \d+( and \d+)? requests`)
+	watched = lazyregexp.New(`the new version (failed \d+ of|got no requests) .*`)
 )
 
 // comparableEnding returns the result of a simulation without the times and the numbers of

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 
 	"github.com/godbus/dbus/v5"
 	"github.com/vishvananda/netlink"
+
+	"orch/internal/lazyregexp"
 )
 
 // Names in firewalld's D-Bus interface, see firewalld.dbus(5).
@@ -108,7 +109,7 @@ func (f *firewalld) close() {
 // fails to set up a bridge whose exact name is in another zone than its own.
 func binding(device string) string { return device + "+" }
 
-var bridgeBinding = regexp.MustCompile(`^orb[0-9a-f]{6}\+$`)
+var bridgeBinding = lazyregexp.New(`^orb[0-9a-f]{6}\+$`)
 
 // trust makes these the devices of this node in the trusted zone. mesh is the name of its mesh's device.
 func (f *firewalld) trust(ctx context.Context, devices []string, mesh string) error {

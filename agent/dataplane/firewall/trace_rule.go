@@ -2,10 +2,11 @@ package firewall
 
 import (
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // match says whether a condition holds for a packet. Several conditions match as well as the worst of them.
@@ -33,7 +34,7 @@ type evaluation struct {
 }
 
 // ruleComment matches a comment, which may contain anything that looks like an option.
-var ruleComment = regexp.MustCompile(`--comment ("(\\.|[^"\\])*"|\S+)`)
+var ruleComment = lazyregexp.New(`--comment ("(\\.|[^"\\])*"|\S+)`)
 
 // evaluate compares a packet with a rule such as "-A FORWARD -i orb1 ! -o orb1 -j ACCEPT".
 func evaluate(rule string, p Packet) evaluation {

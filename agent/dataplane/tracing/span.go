@@ -8,7 +8,6 @@ import (
 	"fmt"
 	chance "math/rand/v2"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"orch/agent/dataplane/accesslog"
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // Span is a request that is being traced.
@@ -26,7 +26,7 @@ type Span struct {
 	start             time.Time
 }
 
-var traceparentForm = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]([0-9a-f])(-|$)`)
+var traceparentForm = lazyregexp.New(`^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]([0-9a-f])(-|$)`)
 
 // The sizes of ids in bytes.
 const (

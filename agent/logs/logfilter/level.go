@@ -2,10 +2,10 @@ package logfilter
 
 import (
 	"bytes"
-	"regexp"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // Level is the severity of a line. Higher ones are more severe.
@@ -39,15 +39,15 @@ const (
 
 var (
 	// keyed matches a field of JSON or logfmt: "level":"warn", severity=ERROR, level=40.
-	keyed = regexp.MustCompile(`(?i)\b(?:level|levelname|loglevel|log\.level|lvl|severity)"?\s*[=:]\s*"?([a-z]+|\d0\b)`)
+	keyed = lazyregexp.New(`(?i)\b(?:level|levelname|loglevel|log\.level|lvl|severity)"?\s*[=:]\s*"?([a-z]+|\d0\b)`)
 	// klog matches the lines of Kubernetes' programs: W0102 15:04:05.000000.
-	klog = regexp.MustCompile(`^([IWEF])\d{4} \d\d:\d\d:\d\d`)
+	klog = lazyregexp.New(`^([IWEF])\d{4} \d\d:\d\d:\d\d`)
 	// named matches a level that stands by itself near the start: [error], ERROR, warn:. In lower case, it needs
 	// brackets or a colon, as it could be an ordinary word otherwise.
-	named = regexp.MustCompile(`\b(` + capital + `)\b|[\[<(](` + words + `)[\])>]|^(?:\S+ ){0,2}(` + words + `): `)
+	named = lazyregexp.New(`\b(` + capital + `)\b|[\[<(](` + words + `)[\])>]|^(?:\S+ ){0,2}(` + words + `): `)
 	// crashed matches the first line of a crash report.
-	crashed = regexp.MustCompile(`^(?:panic: |fatal error: |Traceback \(|Exception in thread |Segmentation fault)`)
-	colors  = regexp.MustCompile("\x1b\\[[0-9;]*m")
+	crashed = lazyregexp.New(`^(?:panic: |fatal error: |Traceback \(|Exception in thread |Segmentation fault)`)
+	colors  = lazyregexp.New("\x1b\\[[0-9;]*m")
 )
 
 // near is the number of bytes at the start of a line among which a level stands by itself.

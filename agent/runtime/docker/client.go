@@ -6,7 +6,6 @@ import (
 	"io"
 	"math"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,6 +14,8 @@ import (
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/client"
+
+	"orch/internal/lazyregexp"
 )
 
 // These limit how long Docker may be silent. They are a last resort: callers that can't wait so long set a deadline.
@@ -25,11 +26,11 @@ const (
 )
 
 var (
-	containerCall = regexp.MustCompile(`/containers/[^/]+/(\w+)$`)
-	dataCall      = regexp.MustCompile(
+	containerCall = lazyregexp.New(`/containers/[^/]+/(\w+)$`)
+	dataCall      = lazyregexp.New(
 		`/containers/(create|[^/]+/(start|archive|logs|wait))$|/images/(create|load|get)$`)
 	// workCall matches what only a working daemon completes. It answers most other calls even if containerd hangs.
-	workCall = regexp.MustCompile(`/(containers|networks)/(create|[^/]+/(start|stop))$`)
+	workCall = lazyregexp.New(`/(containers|networks)/(create|[^/]+/(start|stop))$`)
 )
 
 // timeoutOf returns how long Docker may be silent during a request.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"orch/agent/runtime/taskfiles"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // clusterFilter returns the filter for objects of this cluster with the given labels.
@@ -169,7 +169,7 @@ func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNe
 }
 
 // missingChain matches what iptables says when Docker adds a rule to one of its chains that no longer exists.
-var missingChain = regexp.MustCompile(`iptables .* DOCKER.*(No chain/target/match|Chain '.*' does not exist)`)
+var missingChain = lazyregexp.New(`iptables .* DOCKER.*(No chain/target/match|Chain '.*' does not exist)`)
 
 // networkError adds to Docker's terse errors how to fix them.
 func networkError(err error) error {

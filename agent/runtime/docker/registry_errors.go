@@ -3,13 +3,14 @@ package docker
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // refusalWords matches the refusals that Docker reports as a missing image or as its own failure. "denied" and
 // "unauthorized" are error codes of registries, so they only count on their own, unlike in "permission denied".
-var refusalWords = regexp.MustCompile(`pull access denied|no basic auth credentials|401 Unauthorized|403 Forbidden|` +
+var refusalWords = lazyregexp.New(`pull access denied|no basic auth credentials|401 Unauthorized|403 Forbidden|` +
 	`unauthorized: |(?m:(^|: )(denied|unauthorized)(: |$))`)
 
 // isRefusal reports whether a registry has refused access, to Docker or to the agent.

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
 	"orch/agent/task"
+	"orch/internal/lazyregexp"
 )
 
 // Start creates and starts the task's container, usually with three calls to Docker.
@@ -29,7 +29,7 @@ func (r *Runtime) startError(ctx context.Context, err error) error {
 }
 
 // ownTimeout matches what Docker says when containerd, a shim, runc or systemd is too slow for it.
-var ownTimeout = regexp.MustCompile(`(?i)context deadline exceeded|time(d )?out waiting|i/o timeout`)
+var ownTimeout = lazyregexp.New(`(?i)context deadline exceeded|time(d )?out waiting|i/o timeout`)
 
 func (r *Runtime) start(ctx context.Context, t *task.Task) (task.Observed, error) {
 	unlock, err := r.busy.Lock(ctx, "task "+t.ID)

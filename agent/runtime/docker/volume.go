@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // Volumes returns all volumes of the daemon. A stack may declare any of them as external.
@@ -35,7 +35,7 @@ func (r *Runtime) Volumes(ctx context.Context) ([]task.Volume, error) {
 }
 
 // managedName matches the results of api.VolumeName. Its groups are the generation, the stack and the volume.
-var managedName = regexp.MustCompile(`^orch(?:-([1-9][0-9]{0,17}))?_([a-z0-9][a-z0-9-]*)_(.+)$`)
+var managedName = lazyregexp.New(`^orch(?:-([1-9][0-9]{0,17}))?_([a-z0-9][a-z0-9-]*)_(.+)$`)
 
 // identify returns which managed volume, if any, a volume of Docker is.
 func (r *Runtime) identify(v *volume.Volume) task.Volume {
@@ -113,7 +113,7 @@ func (r *Runtime) namedVolumes(ctx context.Context) (names []string, all bool) {
 }
 
 // anonymous matches the names that Docker gives to volumes.
-var anonymous = regexp.MustCompile("^[0-9a-f]{64}$")
+var anonymous = lazyregexp.New("^[0-9a-f]{64}$")
 
 // RemoveVolume deletes a volume that Volumes returned, and the containers of ended tasks that still have it. It fails
 // if any other container has it.

@@ -7,13 +7,14 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	systemd "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
+
+	"orch/internal/lazyregexp"
 )
 
 // scopeTimeout is how long systemd may take to start a scope.
@@ -92,7 +93,7 @@ func startScope(ctx context.Context, name string, l *launch) error {
 	}
 }
 
-var notInUnitNames = regexp.MustCompile(`[^A-Za-z0-9_.]+`)
+var notInUnitNames = lazyregexp.New(`[^A-Za-z0-9_.]+`)
 
 // scopeName returns the name of the scope of a task's shim. Task ids are reused, so the process id is part of it.
 func scopeName(task string, pid int) string {

@@ -3,11 +3,11 @@ package bootstrap
 import (
 	"fmt"
 	"net"
-	"regexp"
 	"strings"
 
 	"orch/cmd/internal/sshexec"
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 	"orch/internal/spelling"
 )
 
@@ -26,9 +26,9 @@ const (
 var keys = []string{keyRole, keyName, keyKey, keyJump, keyAddr, keyPublic, keyHostKey, keyLabel}
 
 var (
-	nodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$`)
-	labelKey = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_./-]*[A-Za-z0-9])?$`)
-	pinned   = regexp.MustCompile(`^SHA256:[A-Za-z0-9+/]{43}=?$`)
+	nodeName = lazyregexp.New(`^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$`)
+	labelKey = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9_./-]*[A-Za-z0-9])?$`)
+	pinned   = lazyregexp.New(`^SHA256:[A-Za-z0-9+/]{43}=?$`)
 )
 
 // parseHost parses the words of a line and returns all errors in it.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"time"
 
 	"orch/cmd/internal/sshexec"
+	"orch/internal/lazyregexp"
 	"orch/internal/wake"
 )
 
@@ -18,7 +18,7 @@ const (
 )
 
 // aptLock matches apt's refusal to wait for a lock (GetLock in apt-pkg/contrib/fileutl.cc). dnf and yum wait.
-var aptLock = regexp.MustCompile(`Could not get lock (\S+[^.\s])(?:\. It is held by (process \d+.*))?`)
+var aptLock = lazyregexp.New(`Could not get lock (\S+[^.\s])(?:\. It is held by (process \d+.*))?`)
 
 // installPackages runs a script that calls the host's package manager, once no other program holds that one's locks.
 func (h *hostRun) installPackages(ctx context.Context, op, script string) error {

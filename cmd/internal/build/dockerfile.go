@@ -3,7 +3,6 @@ package build
 import (
 	"cmp"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,13 +11,14 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 var (
-	comment      = regexp.MustCompile(`(?m)^[ \t]*(#.*)?\r?\n`)
-	continuation = regexp.MustCompile(`\\[ \t]*\r?\n`)
-	fromFlag     = regexp.MustCompile(`^--(?:mount=(?:.*,)?)?from=([^,]+)`)
-	withDefault  = regexp.MustCompile(`^(\w+):?([-+])(.*)$`)
+	comment      = lazyregexp.New(`(?m)^[ \t]*(#.*)?\r?\n`)
+	continuation = lazyregexp.New(`\\[ \t]*\r?\n`)
+	fromFlag     = lazyregexp.New(`^--(?:mount=(?:.*,)?)?from=([^,]+)`)
+	withDefault  = lazyregexp.New(`^(\w+):?([-+])(.*)$`)
 )
 
 // baseNames returns the images that a Dockerfile names in FROM, COPY --from and RUN --mount, unless by their digests.

@@ -8,11 +8,11 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 // A tool is what carries out `docker build`.
@@ -46,7 +46,7 @@ func (b builder) tool() tool {
 	return legacyBuilder
 }
 
-var dockerDriver = regexp.MustCompile(`(?m)^Driver:\s+docker$`)
+var dockerDriver = lazyregexp.New(`(?m)^Driver:\s+docker$`)
 
 // builder returns the builder for some inputs, or an error with the way out if it can't build them.
 func (d docker) builder(ctx context.Context, in *inputs) (builder, error) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/lazyregexp"
 )
 
 // A plan as a comment on a pull request. More people can read that than the cluster, and its text comes from the
@@ -28,11 +28,11 @@ const (
 
 var (
 	// plainValue matches the values in a FieldChange that aren't text, which has quotes.
-	plainValue = regexp.MustCompile(`^(|true|false|-?[0-9.]+)$`)
+	plainValue = lazyregexp.New(`^(|true|false|-?[0-9.]+)$`)
 	// plainField matches the fields whose text is no secret.
-	plainField = regexp.MustCompile(`^(task\.image|ttl|mode|on_failure)$`)
+	plainField = lazyregexp.New(`^(task\.image|ttl|mode|on_failure)$`)
 	// urlInText matches a URL. Only its scheme and host are no secret: a webhook's token is in the rest.
-	urlInText = regexp.MustCompile(`([a-z][a-z0-9+.-]*://)(?:[^\s/]*@)?([^\s/?#"]*)[^\s"]*`)
+	urlInText = lazyregexp.New(`([a-z][a-z0-9+.-]*://)(?:[^\s/]*@)?([^\s/?#"]*)[^\s"]*`)
 )
 
 // PrintPlanMarkdown prints a plan as a comment for a pull request. ports has the ports on which nodes serve routes.

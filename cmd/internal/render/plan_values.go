@@ -3,7 +3,6 @@ package render
 import (
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,13 +13,14 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 	"orch/internal/span"
 )
 
 // The API has the values of changed fields as JSON. People get them much as a playbook has them.
 
 // pathSeparator matches what follows a field's name in a path such as "ports[80].publish".
-var pathSeparator = regexp.MustCompile(`(?s)\[.*?\](\.|$)|\.`)
+var pathSeparator = lazyregexp.New(`(?s)\[.*?\](\.|$)|\.`)
 
 // readable returns a changed field of an object of some kind, with values for people.
 func readable(kind string, f *api.FieldChange) *api.FieldChange {

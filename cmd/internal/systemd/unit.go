@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 const (
@@ -37,7 +38,7 @@ func CheckPath(name string) error {
 	return nil
 }
 
-var execStart = regexp.MustCompile(`(?m)^ExecStart=\S+ agent --dir (\S+)$`)
+var execStart = lazyregexp.New(`(?m)^ExecStart=\S+ agent --dir (\S+)$`)
 
 // dataDir returns the data folder of a unit file that orch has written, or "" for any other text.
 func dataDir(unit string) string {
@@ -47,7 +48,7 @@ func dataDir(unit string) string {
 	return ""
 }
 
-var daemonVariables = regexp.MustCompile(
+var daemonVariables = lazyregexp.New(
 	`^(PATH|TZ|ZONEINFO|ORCH_LOG|DOCKER_\w+|SSL_CERT_(FILE|DIR)|(?i:(https?|all|no)_proxy))$`)
 
 // environment returns the content of EnvironmentFile: the variables of environ that affect a daemon. The quoting is

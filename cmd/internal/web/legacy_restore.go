@@ -3,13 +3,12 @@
 package web
 
 import (
-	"regexp"
-
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // legacyFlagHint matches the end of a warning that offers another backup.
-var legacyFlagHint = regexp.MustCompile("[:;] `--backup (\\w+)` chooses it( anyway)?$")
+var legacyFlagHint = lazyregexp.New("[:;] `--backup (\\w+)` chooses it( anyway)?$")
 
 func legacyRestoreWarnings(texts []string) (all []*api.RestoreWarning) {
 	for _, text := range texts {

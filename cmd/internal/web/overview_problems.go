@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/monitor/problem"
+	"orch/internal/lazyregexp"
 	"orch/internal/prose"
 )
 
@@ -77,7 +77,7 @@ func about(same []problem.Finding) string {
 }
 
 // nodeArgument matches the name of a node in the commands that the doctor advises.
-var nodeArgument = regexp.MustCompile("(orch node rm|orch node activate|--node) [^ `]+")
+var nodeArgument = lazyregexp.New("(orch node rm|orch node activate|--node) [^ `]+")
 
 // withFindings adds a group of findings to a notice, which may be empty, each with a button or else with advice. A
 // text appears once, and starts with the names of its nodes unless it applies to all of them.

@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 	"orch/internal/textfile"
 )
 
@@ -89,7 +89,7 @@ func rolloutBundle(ctx context.Context, c clients.Cluster, r *api.Rollout) (*api
 }
 
 // originPlace matches FILE:LINE:COLUMN.
-var originPlace = regexp.MustCompile(`^(.*):(\d+):\d+$`)
+var originPlace = lazyregexp.New(`^(.*):(\d+):\d+$`)
 
 // strategyExcerptOf returns the excerpt for the origin of an op, which may be in a helper function or in another file
 // than the strategy. It has no lines if the bundle lacks them.

@@ -5,7 +5,6 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -13,6 +12,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // applyError returns err with exit code 2 if the engine found the playbook invalid, as for errors that are found here.
@@ -28,7 +28,7 @@ func applyError(ctx context.Context, client clients.Cluster, err error) error {
 }
 
 // unknownName matches how released engines refuse a part of the language that is newer than they are.
-var unknownName = regexp.MustCompile(
+var unknownName = lazyregexp.New(
 	`\S+ has no parameter "\w+"|undefined: \w+|\S+ has no \.\w+ (field or method|attribute)|"\S+" is not one of .*`)
 
 // withUpgradeAdvice rewords the refusal of a playbook that is valid here, if the cluster has an older command set.

@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
+	"orch/internal/lazyregexp"
 	"orch/internal/shellwords"
 )
 
 // notInNames are the characters that a stack's name can't have.
-var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
+var notInNames = lazyregexp.New(`[^a-z0-9]+`)
 
 func newCommand() *cobra.Command {
 	var example string

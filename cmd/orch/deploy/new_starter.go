@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 )
 
@@ -21,7 +21,7 @@ var (
 )
 
 // stageOrPort matches the start of a stage in a Dockerfile, or the first port of an EXPOSE, if that is for TCP.
-var stageOrPort = regexp.MustCompile(`(?im)^[ \t]*(?:FROM\s|EXPOSE[ \t]+([1-9][0-9]{0,4})(?:/tcp)?(?:\s|$))`)
+var stageOrPort = lazyregexp.New(`(?im)^[ \t]*(?:FROM\s|EXPOSE[ \t]+([1-9][0-9]{0,4})(?:/tcp)?(?:\s|$))`)
 
 // starterFor returns the playbook to start from in a folder.
 func starterFor(dir string) (string, error) {

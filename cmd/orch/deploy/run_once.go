@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/security/grants"
+	"orch/internal/lazyregexp"
 	"orch/internal/span"
 	"orch/playbooks/compose"
 )
@@ -71,7 +71,7 @@ matches one of your patterns, and your grants and limits apply.`,
 }
 
 // characterClass matches a class in a pattern of stacks, and captures its first character.
-var characterClass = regexp.MustCompile(`\[(.)[^]]*]`)
+var characterClass = lazyregexp.New(`\[(.)[^]]*]`)
 
 // nameWithin returns a name for a stack that contains unique and matches one of the patterns, if there are any.
 func nameWithin(patterns []string, unique string) (string, error) {

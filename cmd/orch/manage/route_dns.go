@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 )
 
@@ -61,9 +61,9 @@ func (f *dnsFlags) settings(cmd *cobra.Command) (*api.DnsSettings, error) {
 }
 
 var (
-	tsigName      = regexp.MustCompile(`(?m)^\s*key\s+"?([^"\s{]+)"?\s*\{`)
-	tsigAlgorithm = regexp.MustCompile(`algorithm\s+"?([^";\s]+)"?\s*;`)
-	tsigSecret    = regexp.MustCompile(`secret\s+"?([^";\s]+)"?\s*;`)
+	tsigName      = lazyregexp.New(`(?m)^\s*key\s+"?([^"\s{]+)"?\s*\{`)
+	tsigAlgorithm = lazyregexp.New(`algorithm\s+"?([^";\s]+)"?\s*;`)
+	tsigSecret    = lazyregexp.New(`secret\s+"?([^";\s]+)"?\s*;`)
 )
 
 // parseTSIG returns the key in a file as tsig-keygen writes it, or in one with only the secret, which is base64. name

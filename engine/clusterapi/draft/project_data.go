@@ -3,12 +3,12 @@ package draft
 import (
 	"bytes"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 // This file guesses which folders and files of a Compose project hold a program's data.
@@ -22,11 +22,11 @@ func hasFolderForData(stack *api.StackSpec, svc *api.ServiceSpec) bool {
 }
 
 // dataPath matches the usual places of data. A program may not write there until it stops, as Redis does.
-var dataPath = regexp.MustCompile(`(?i)^/var/lib/|(data|db|database|state|storage|store|saves?)(/|$)`)
+var dataPath = lazyregexp.New(`(?i)^/var/lib/|(data|db|database|state|storage|store|saves?)(/|$)`)
 
 // dataSetting matches a setting that tells a program where to save, and captures the path: `dir ./`, `cd /redis`,
 // `--data-dir=/app` or `STATE_FILE=/app/state.json`.
-var dataSetting = regexp.MustCompile(
+var dataSetting = lazyregexp.New(
 	`(?i)(?:(?:^|\s|--)(?:dir|cd)|(?:data|db|database|state|storage|save|dump|persistence)[-_.]?` +
 		`(?:dir|directory|path|file|location))["']?[\s=:]+["']?([./][^\s"',;]*)`)
 
@@ -48,7 +48,7 @@ func isMeantForData(stack *api.StackSpec, task *api.TaskSpec, m *api.Mount, vol 
 		}
 		// In the folder's own files, a relative path may mean that folder, as a start script can change to it first.
 		isRelative := func(match [][]byte) bool { return match[1][0] == '.' }
-		if slices.ContainsFunc(dataSetting.FindAllSubmatch(content, -1), isRelative) {
+		if slices.ContainsFunc(dataSetting.Compiled().FindAllSubmatch(content, -1), isRelative) {
 			return true
 		}
 		settings = append(settings, string(content))

@@ -3,7 +3,6 @@ package draft
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/lazyregexp"
 )
 
 // This file drafts a refresh: a release that gives a stack newer images of its tags, without its playbook.
@@ -143,7 +143,7 @@ func (d *Draft) usesToRefresh(v state.View, services []string) []tags.Use {
 }
 
 // digestSyntax is the grammar of digests in the OCI Image Format Specification.
-var digestSyntax = regexp.MustCompile(`^[a-z0-9]+([+._-][a-z0-9]+)*:[a-zA-Z0-9=_-]+$`)
+var digestSyntax = lazyregexp.New(`^[a-z0-9]+([+._-][a-z0-9]+)*:[a-zA-Z0-9=_-]+$`)
 
 // givenDigests returns the digests of images by their tags. A client sends the images, so each may only add a digest to
 // the tag of one of the uses.

@@ -3,7 +3,6 @@ package draft
 import (
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -11,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/lazyregexp"
 )
 
 // A release's source says which code it runs: a Git commit, and the operator's message. It is the client's claim, and
@@ -23,7 +23,7 @@ import (
 const recordsSources = 12
 
 // commitID matches Git's SHA-1 and SHA-256 ids.
-var commitID = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
+var commitID = lazyregexp.New(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
 
 // givenSource returns what a release records of the source that a client has sent.
 func givenSource(given *api.Source) (*api.Source, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 	"orch/internal/shellwords"
 	"orch/internal/span"
 )
@@ -51,7 +51,7 @@ func Call(op *api.Op) string {
 }
 
 // resultDuration matches the durations in results that have a shorter form, as in "no answer within 1m0s".
-var resultDuration = regexp.MustCompile(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
+var resultDuration = lazyregexp.New(`(no (signal "[^"]*"|answer) within|(requests|version) in) (\d+h)?\d+m0s`)
 
 // Readable shortens the durations in the result of an op, or in a reason that quotes one. Results have them in Go's
 // form, which strategies and their tests may rely on.

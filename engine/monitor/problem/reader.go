@@ -1,26 +1,26 @@
 package problem
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/security/access"
+	"orch/internal/lazyregexp"
 )
 
 // The reader is the operator who is shown the findings. Advice is plain text, partly from engines, so the commands in
 // it are recognized by their names. A command that matches neither reading nor changingStack is for admins.
 var (
-	quotedCommand = regexp.MustCompile("`(orch|docker|journalctl|systemctl) [^`]*`")
-	reading       = regexp.MustCompile(`^orch (doc|doctor|events|explain|help|logs|plan|ps|stats|status|top|` +
+	quotedCommand = lazyregexp.New("`(orch|docker|journalctl|systemctl) [^`]*`")
+	reading       = lazyregexp.New(`^orch (doc|doctor|events|explain|help|logs|plan|ps|stats|status|top|` +
 		`(\w+|backup target) (check|history|info|inspect|logs|ls|outdated|playbook|ps|releases|scaling|watch)) `)
-	changingStack = regexp.MustCompile(`^orch (build|cp|deploy|exec|job|rollback|rollout|run|secret|service|stack|` +
+	changingStack = lazyregexp.New(`^orch (build|cp|deploy|exec|job|rollback|rollout|run|secret|service|stack|` +
 		`backup (cancel|run|verify)|route (maintenance|renew|retry)|` +
 		`volume (abandon|adopt|export|import|move|recover|restore|rm|undelete)) `)
 	// namedStack captures the stack in `orch stack stop shop`, or else in `orch service restart shop/web`.
-	namedStack = regexp.MustCompile(`^orch (?:stack \w+ (\w[\w-]*) |\w+ \w+ (\w[\w-]*)/)`)
+	namedStack = lazyregexp.New(`^orch (?:stack \w+ (\w[\w-]*) |\w+ \w+ (\w[\w-]*)/)`)
 )
 
 // IsAdmin reports whether a reader is an admin. Without a quorum, its role may be unknown, and it counts as one.

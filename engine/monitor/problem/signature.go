@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/verdict"
+	"orch/internal/lazyregexp"
 )
 
 // signature has all that decides whether a problem has changed. Its text can't, as that has ages and counters.
@@ -41,7 +41,7 @@ func (ev *Evidence) signatureOf(findings []Finding) signature {
 }
 
 // quantity matches counters, sizes, ages and times, such as "17", "1.5 GiB", "2m30s", "3 days" and "12:00:05".
-var quantity = regexp.MustCompile(`\b\d[\w.,:µ]*( ([kKMGT]?i?B|(second|minute|hour|day|week|time)s?)\b)?`)
+var quantity = lazyregexp.New(`\b\d[\w.,:µ]*( ([kKMGT]?i?B|(second|minute|hour|day|week|time)s?)\b)?`)
 
 // occurrenceOf returns what tells a finding from another one with the same code and subject.
 func (ev *Evidence) occurrenceOf(f Finding) string {

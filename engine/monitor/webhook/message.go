@@ -5,13 +5,13 @@ package webhook
 import (
 	"cmp"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 // Format returns the format for the host of a URL.
@@ -45,10 +45,10 @@ type body struct {
 }
 
 // control matches line breaks, other control characters, and those that reorder text.
-var control = regexp.MustCompile(`[\p{Cc}\x{61c}\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}\p{Zl}\p{Zp}]+`)
+var control = lazyregexp.New(`[\p{Cc}\x{61c}\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}\p{Zl}\p{Zp}]+`)
 
 // markdown matches a code span, such as a command in orch's advice, or else a character that Discord interprets.
-var markdown = regexp.MustCompile("`[^`]+`|[][()<>*_~|`\\\\]|^[#-]")
+var markdown = lazyregexp.New("`[^`]+`|[][()<>*_~|`\\\\]|^[#-]")
 
 // escape returns a field of an event as one line that a chat doesn't interpret, except for its code spans. Slack would
 // show backslashes, so its format only breaks the links that Mattermost would render.
@@ -100,7 +100,7 @@ func Body(format, template, cluster string, e *api.Event) []byte {
 }
 
 // mention matches @ at the start of a word, so not in an email address or an image's digest.
-var mention = regexp.MustCompile(`(^|[^a-zA-Z0-9])@+`)
+var mention = lazyregexp.New(`(^|[^a-zA-Z0-9])@+`)
 
 // slackText returns a text that notifies nobody in Slack, where mentions are in angle brackets, or in Mattermost, where
 // every @name is one. Mattermost has no escape for that, but a zero-width space separates the name from the @.

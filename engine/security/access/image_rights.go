@@ -1,7 +1,6 @@
 package access
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/lazyregexp"
 )
 
 // A node's Docker has the images that were built for all stacks. An operator who is limited to stack blog could name
@@ -21,7 +21,7 @@ import (
 
 // needsRights matches the names that may stand for a built image: orch's own tags, and ids. For other names, the rights
 // stay empty, which keeps assignments small. The node checks those names all the same.
-var needsRights = regexp.MustCompile(`^localhost/orch/|^(sha256:)?[0-9a-f]+$`)
+var needsRights = lazyregexp.New(`^localhost/orch/|^(sha256:)?[0-9a-f]+$`)
 
 // ImageRights returns which built images a task of a stack may name, or nil if it may name all. Its node checks that,
 // as only Docker knows what a name stands for.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,11 +14,12 @@ import (
 	"orch/engine/api"
 	"orch/engine/security/access"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 var (
-	numericID = regexp.MustCompile(`^[1-9][0-9]*$`)
-	eventList = regexp.MustCompile(`^[a-z_]+(,[a-z_]+)*$`)
+	numericID = lazyregexp.New(`^[1-9][0-9]*$`)
+	eventList = lazyregexp.New(`^[a-z_]+(,[a-z_]+)*$`)
 )
 
 // Complete returns a rule with the defaults for its name, issuer and events, or what is wrong with it. The defaults are

@@ -3,7 +3,6 @@ package confine
 import (
 	"errors"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 // Registry starts each grant for a registry, and is followed by its host.
@@ -27,7 +27,7 @@ var (
 		"registry.redhat.io", "registry.suse.com", "hub.docker.com", "index.docker.io", "registry.docker.io",
 	}
 	// The region is matched exactly, as customers control other names below amazonaws.com.
-	cloudRegistry = regexp.MustCompile(
+	cloudRegistry = lazyregexp.New(
 		`^([a-z0-9-]+(\.gcr\.io|-docker\.pkg\.dev|\.azurecr\.io)|` +
 			`\d{12}\.dkr\.ecr\.[a-z]{2}(-[a-z]+)+-\d\.amazonaws\.com)$`)
 )

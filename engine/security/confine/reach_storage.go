@@ -1,11 +1,11 @@
 package confine
 
 import (
-	"regexp"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/lazyregexp"
 )
 
 func (f *finder) scanMount(m *api.Mount) {
@@ -29,7 +29,7 @@ func (f *finder) scanMount(m *api.Mount) {
 }
 
 // tmpfsOptions matches the harmless mount options of a tmpfs. Others, such as bind, could make it mount something else.
-var tmpfsOptions = regexp.MustCompile(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
+var tmpfsOptions = lazyregexp.New(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
 
 // scanVolume checks a volume. v is nil if a task names one that the stack doesn't declare.
 func (f *finder) scanVolume(v *api.VolumeSpec) {
@@ -93,4 +93,4 @@ func optionGrant(kind, key, value string) string {
 	return kind + ":" + key + "=" + value
 }
 
-var credential = regexp.MustCompile(`(?i)(pass|password|secret|token|key)=`)
+var credential = lazyregexp.New(`(?i)(pass|password|secret|token|key)=`)

@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // This file has the functions that Kinds refers to. A parse function validates the value of a grant and returns its
@@ -76,7 +76,7 @@ func coversOption(granted, needed string) bool {
 	return granted == key
 }
 
-var capabilityName = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
+var capabilityName = lazyregexp.New(`^[A-Z][A-Z_]*$`)
 
 func capability(name string) string { return strings.TrimPrefix(strings.ToUpper(name), "CAP_") }
 

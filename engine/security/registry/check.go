@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -15,6 +14,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/internal/dockerlogin"
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 )
 
@@ -78,7 +78,7 @@ func HostOf(image string) string {
 	return reference.Domain(named)
 }
 
-var wildcardPattern = regexp.MustCompile(`^[a-z0-9*?-]*[*?][a-z0-9*?-]*$`)
+var wildcardPattern = lazyregexp.New(`^[a-z0-9*?-]*[*?][a-z0-9*?-]*$`)
 
 // ParsePattern returns a pattern of stacks as it is stored, where "" matches all.
 func ParsePattern(pattern string) (string, error) {

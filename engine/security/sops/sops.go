@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"orch/internal/lazyregexp"
 )
 
 // SOPS encrypts each value of a document with one data key, and that key for each recipient. Its own library would
@@ -30,7 +31,7 @@ type value struct {
 	path string // as it is authenticated: "db:password:"
 }
 
-var ciphertext = regexp.MustCompile(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$`)
+var ciphertext = lazyregexp.New(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$`)
 
 func (k Key) decryptSOPS(file []byte, path string) ([]byte, error) {
 	d, isSOPS := parse(file)

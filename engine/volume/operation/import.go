@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/lazyregexp"
 )
 
 // `orch volume import` fills a new generation of a volume from an archive. The volume may have data, which is replaced
@@ -20,7 +20,7 @@ import (
 // before its stack is deployed. This file only starts the operation, and next.go takes it from there.
 
 // volumeName matches the names that playbooks may give a volume.
-var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
+var volumeName = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
 // isManagedID reports whether a playbook could declare a managed volume with an id.
 func isManagedID(id string) bool {

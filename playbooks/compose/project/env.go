@@ -7,13 +7,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 	"orch/internal/textfile"
 	"orch/playbooks/compose"
@@ -55,7 +55,7 @@ func environment(
 }
 
 // envName matches the start of a line that may assign a variable, and captures its name.
-var envName = regexp.MustCompile(`^\s*(?:export\s+)?([^\s=:#]+)`)
+var envName = lazyregexp.New(`^\s*(?:export\s+)?([^\s=:#]+)`)
 
 // readEnvFile is compose.Project.ReadEnv. Unlike in .env, a CRLF within a value becomes LF: deployed stacks have such
 // values, and would restart if they changed.

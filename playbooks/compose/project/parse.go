@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/textfile"
 	"orch/playbooks/compose"
 )
@@ -40,7 +41,7 @@ func textError(name string, err *textfile.Error) error {
 	return &compose.Error{Problems: []compose.Note{{Place: at, Text: err.Text}}}
 }
 
-var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
+var unknownAnchor = lazyregexp.New(`unknown anchor '(.*)' referenced`)
 
 // unknownAlias returns the place of the alias that an error of the YAML parser is about, or nil. That error has no
 // line, and it repeats the alias, which may be a password that starts with an asterisk.
@@ -63,7 +64,7 @@ func unknownAlias(text []byte, err error) *textfile.Error {
 
 // duplicateKey matches compose-go's error for a repeated key. Of two line numbers in a row, the first is only where the
 // document starts.
-var duplicateKey = regexp.MustCompile(
+var duplicateKey = lazyregexp.New(
 	`failed to parse (.*): yaml: .*\s+(?:line \d+: )?line (\d+): (mapping key (".*") already defined at line \d+)`)
 
 // duplicateKeyError returns an error of compose-go with its place in the project in dir, or nil if it isn't about a
@@ -82,7 +83,7 @@ func duplicateKeyError(dir string, err error) error {
 	return textError(file, &textfile.Error{Line: line, Text: text})
 }
 
-var yamlLine = regexp.MustCompile(`line ([0-9]+): (.*)`)
+var yamlLine = lazyregexp.New(`line ([0-9]+): (.*)`)
 
 // syntaxError returns an error of the YAML parser with its place.
 func syntaxError(name string, err error) error {

@@ -2,11 +2,11 @@ package project
 
 import (
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/sizelimit"
 	"orch/playbooks/compose"
 )
@@ -40,7 +40,7 @@ func (g gaps) behind(u compose.Use, mapping template.Mapping) (compose.Substitut
 }
 
 // envValue matches a line that assigns a value. Its groups are the part in which variables are substituted.
-var envValue = regexp.MustCompile(`^[^=:#]+[=:]\s*(?:` +
+var envValue = lazyregexp.New(`^[^=:#]+[=:]\s*(?:` +
 	`'.*|` + // nothing is substituted in single quotes
 	`("(?:\\.|[^"])*).*|` + // a value in double quotes
 	`(.*?)(?: #.*)?)$`) // an unquoted value, up to a comment

@@ -1,16 +1,16 @@
 package project
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
 
+	"orch/internal/lazyregexp"
 	"orch/playbooks/compose"
 )
 
 // reference matches the start of a use. Its groups are the variable's name and the operator.
-var reference = regexp.MustCompile(`^\$\{?([A-Za-z_][A-Za-z0-9_]*)(:?[-+?])?`)
+var reference = lazyregexp.New(`^\$\{?([A-Za-z_][A-Za-z0-9_]*)(:?[-+?])?`)
 
 // pieces splits a string into literal text and uses of variables.
 func pieces(s string) func(yield func(piece string, isUse bool) bool) {

@@ -2,11 +2,11 @@ package swarm
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/shellwords"
 	"orch/playbooks/compose"
 )
@@ -143,7 +143,7 @@ func takenPortsClause(ports []string) string {
 }
 
 // plainName matches the names of variables that a shell and sed take as they are.
-var plainName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+var plainName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // inEnvironment returns the secrets of a playbook that are variables of services in the Swarm, or parts of some.
 func (s *Stack) inEnvironment(all []compose.Secret) (found []Secret) {

@@ -3,8 +3,9 @@ package traefik
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Mount is something that Traefik's container mounts.
@@ -112,9 +113,9 @@ func (im *Project) mountedSettingsFiles(m Mount, root string) (files []string, e
 
 var (
 	// envTemplate matches {{ env "NAME" }}, and captures the name.
-	envTemplate = regexp.MustCompile("{{-?\\s*env\\s+[\"`](\\w+)[\"`]\\s*-?}}")
+	envTemplate = lazyregexp.New("{{-?\\s*env\\s+[\"`](\\w+)[\"`]\\s*-?}}")
 	// otherTemplate matches any template in a line that isn't a comment.
-	otherTemplate = regexp.MustCompile(`(?m)^\s*[^#\s].*{{|^\s*{{`)
+	otherTemplate = lazyregexp.New(`(?m)^\s*[^#\s].*{{|^\s*{{`)
 )
 
 // fileProvider returns the dynamic configuration in the files of Traefik's file provider. They are Go templates

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Container is the container of a Traefik in the project.
@@ -243,8 +244,8 @@ func (im *Project) entryPoints(p *proxy, static *setting) {
 
 // These match the names that Traefik's manual and most projects give to the public ports 80 and 443.
 var (
-	usualHTTPEntryPoint  = regexp.MustCompile(`(?i)^(web|http|insecure|web[-_]?insecure|80)$`)
-	usualHTTPSEntryPoint = regexp.MustCompile(`(?i)^(web[-_]?secured?|https|secure|443)$`)
+	usualHTTPEntryPoint  = lazyregexp.New(`(?i)^(web|http|insecure|web[-_]?insecure|80)$`)
+	usualHTTPSEntryPoint = lazyregexp.New(`(?i)^(web[-_]?secured?|https|secure|443)$`)
 )
 
 // assumedEntryPoint returns an entry point of a Traefik that isn't in the project. "" stands for the default ones.

@@ -8,12 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/wake"
 	"orch/playbooks/packages"
 )
@@ -78,7 +78,7 @@ func noTag(ctx context.Context, address, version string) error {
 }
 
 // busy matches what git prints if a server limits requests or fails, which may be over soon.
-var busy = regexp.MustCompile(`returned error: (429|5\d\d)`)
+var busy = lazyregexp.New(`returned error: (429|5\d\d)`)
 
 // git runs git in the bare repository dir, if that is not empty, and returns its output. It retries like the client for
 // registries.
