@@ -34,12 +34,9 @@ type Damage struct {
 // removes no snapshot. Nobody may prune meanwhile.
 func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if c.Parts == 0 {
-		_, newDamage, err := r.checkStructure(ctx, c.Whole)
-		if err != nil {
+		isSound, err := r.looksSound(ctx, c.Whole)
+		if err != nil || isSound { // This is the usual case, and cheap thanks to the cache.
 			return d, err
-		}
-		if newDamage == "" && r.loadsWithoutCache(ctx) { // This is the usual case, and cheap thanks to the cache.
-			return d, nil
 		}
 	}
 	// The node's cache hides damage, and may itself be what is damaged.
@@ -74,6 +71,20 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 		return d, nil
 	}
 	return r.repairData(ctx, c, d)
+}
+
+// looksSound reports whether a check that uses the node's cache finds no new damage.
+func (r Repository) looksSound(ctx context.Context, whole []string) (bool, error) {
+	var newDamage string
+	var loads bool
+	err := r.Overlap(func() (err error) {
+		_, newDamage, err = r.checkStructure(ctx, whole)
+		return err
+	}, func() error {
+		loads = r.loadsWithoutCache(ctx)
+		return nil
+	})
+	return newDamage == "" && loads, err
 }
 
 func (r Repository) temporaryCache() (string, error) {

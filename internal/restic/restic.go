@@ -56,6 +56,7 @@ type Repository struct {
 	ReadOnly      bool          // calls that write fail, and the others take no lock
 	RepairsIndex  bool          // Restore and Dump rebuild an index that is in their way
 	HasBackups    bool          // the cluster lists backups in it, so it is never created
+	IsAwaited     bool          // a person waits, so time matters more than memory; see Overlap
 	// Retrying, if set, is told why restic repeats a request, and "" once it goes on. It must not block.
 	Retrying func(why string)
 }

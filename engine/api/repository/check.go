@@ -76,15 +76,20 @@ func assessDamage(
 
 func firstCorruptFiles(d restic.Damage) []string { return d.Corrupt[:min(len(d.Corrupt), maxCorrupt)] }
 
-// listAndRepair returns the full ids of a repository's snapshots, and then checks and repairs it as a run asks.
+// listAndRepair returns the full ids of a repository's snapshots, and checks and repairs it as a run asks.
 func listAndRepair(ctx context.Context, repo restic.Repository, run *api.BackupRun) ([]string, restic.Damage, error) {
-	snapshots, err := repo.IDs(ctx)
-	if err != nil {
-		return snapshots, restic.Damage{}, err
-	}
 	check := run.RepositoryCheck
-	damage, err := repo.Repair(ctx,
-		restic.Check{Part: check.Part, Parts: check.Parts, Whole: check.Whole, Corrupt: run.Backup.GetCorrupt()})
+	repo.IsAwaited = run.By != "" // an operator has asked for this run
+	var snapshots []string
+	var damage restic.Damage
+	err := repo.Overlap(func() (err error) {
+		snapshots, err = repo.IDs(ctx) // a repair removes no snapshot, so it can't change the list
+		return err
+	}, func() (err error) {
+		damage, err = repo.Repair(ctx,
+			restic.Check{Part: check.Part, Parts: check.Parts, Whole: check.Whole, Corrupt: run.Backup.GetCorrupt()})
+		return err
+	})
 	return snapshots, damage, err
 }
 
