@@ -8,10 +8,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"orch/internal/lazyregexp"
 )
 
 // Check says how closely Repair looks.
@@ -33,12 +34,9 @@ type Damage struct {
 // removes no snapshot. Nobody may prune meanwhile.
 func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if c.Parts == 0 {
-		_, newDamage, err := r.checkStructure(ctx, c.Whole)
-		if err != nil {
+		isSound, err := r.looksSound(ctx, c.Whole)
+		if err != nil || isSound { // This is the usual case, and cheap thanks to the cache.
 			return d, err
-		}
-		if newDamage == "" && r.loadsWithoutCache(ctx) { // This is the usual case, and cheap thanks to the cache.
-			return d, nil
 		}
 	}
 	// The node's cache hides damage, and may itself be what is damaged.
@@ -73,6 +71,20 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 		return d, nil
 	}
 	return r.repairData(ctx, c, d)
+}
+
+// looksSound reports whether a check that uses the node's cache finds no new damage.
+func (r Repository) looksSound(ctx context.Context, whole []string) (bool, error) {
+	var newDamage string
+	var loads bool
+	err := r.Overlap(func() (err error) {
+		_, newDamage, err = r.checkStructure(ctx, whole)
+		return err
+	}, func() error {
+		loads = r.loadsWithoutCache(ctx)
+		return nil
+	})
+	return newDamage == "" && loads, err
 }
 
 func (r Repository) temporaryCache() (string, error) {
@@ -157,7 +169,7 @@ func (r Repository) checkPartWith(ctx context.Context, file string) (findings, e
 }
 
 // indexWords say that a file of the index is unreadable, or may be lost.
-var indexWords = regexp.MustCompile(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
+var indexWords = lazyregexp.New(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
 
 // readWithNewIndex rebuilds the index from the packs, and repeats a read that has failed with the given messages.
 func (r Repository) readWithNewIndex(ctx context.Context, c call, msgs *messages) (*messages, error) {
