@@ -60,6 +60,7 @@
   time: 3m
   paths:
     - agent/dataplane/check*
+    - agent/dataplane/volley.go
     - agent/dataplane/firewall
     - agent/usage/limits*
     - engine/control/status/job_overdue.go
