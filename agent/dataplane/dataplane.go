@@ -144,7 +144,7 @@ func (p *Plane) Run(ctx context.Context, up chan<- struct{}) {
 }
 
 // Tend does the periodic upkeep that no event triggers: it renews the mesh's key and
-// restores firewall rules that other programs removed.
+// restores firewall rules and routes that other programs removed.
 func (p *Plane) Tend() {
 	if p.networks != nil {
 		p.networks.tend(p.cfg.Logger)

@@ -108,10 +108,13 @@ func (n *Networks) Attach(t *api.TaskNetwork) error {
 	return nil
 }
 
-// tend restores firewall rules that other programs removed, and renews the mesh's key.
+// tend restores firewall rules and routes that other programs removed, and renews the mesh's key.
 func (n *Networks) tend(log *slog.Logger) {
 	n.firewall.Check()
 	n.admission.Check()
+	if n.overlay != nil {
+		n.overlay.Check()
+	}
 	n.renew(log)
 }
 

@@ -89,6 +89,25 @@ func (o *Overlay) concerns(link string) bool {
 	return strings.HasPrefix(link, "orb") || strings.HasPrefix(link, "orv") || link == o.Mesh.Device()
 }
 
+// Check makes Run restore the routes to the mesh's peers if another program has removed some, as systemd-networkd does
+// when it restarts. That changes no link, so watch doesn't notice it.
+func (o *Overlay) Check() {
+	o.mu.Lock()
+	peers := len(o.meshed.GetPeers())
+	o.mu.Unlock()
+	if peers == 0 {
+		return
+	}
+	link, err := netlink.LinkByName(o.Mesh.Device())
+	if err != nil {
+		return // watch notices that the device is gone
+	}
+	routes, err := netlink.RouteList(link, netlink.FAMILY_V4)
+	if err == nil && len(routes) < peers {
+		o.failed.Set()
+	}
+}
+
 // resync applies everything again, including the mesh.
 func (o *Overlay) resync() {
 	o.changing.Lock()

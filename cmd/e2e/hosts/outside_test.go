@@ -71,6 +71,11 @@ func TestPathToTheOutside(t *testing.T) {
 	w.Orch(h, "service", "restart", "out/web")
 	w.checkSays(h, true, "reach the host of n3")
 
+	// orch restores its own routes.
+	const mesh = `$(ip -br link | grep -o '^orchw[^ ]*')`
+	w.shellOn(h, "ip route flush dev "+mesh)
+	w.checkSays(h, true, "bytes arrive unfragmented")
+
 	// Some large packets get lost too, which must not be taken for a small MTU.
 	w.shellOn(h, "iptables -I INPUT -p udp --dport 4749 -m statistic --mode random --probability 0.3 -j DROP")
 	for range 5 {
