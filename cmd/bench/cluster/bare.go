@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -17,60 +16,68 @@ import (
 // bareNetwork is the network of the containers that Docker starts alone.
 const bareNetwork = "orch-bench"
 
-// bare measures twelve parallel `docker run -d`, four per host: on Docker's default
-// bridge, and on a network of their own.
-func bare(ctx context.Context, w *world, rounds int, t *table) error {
-	if err := w.onAll(ctx, "network", "create", bareNetwork); err != nil {
-		return err
+// bareStarter is the starter that only calls Docker's API, with the fewest calls that have the same result.
+type bareStarter struct{ *world }
+
+// createNetwork creates the containers' network on all hosts at once.
+func (s bareStarter) createNetwork(ctx context.Context) error {
+	var all errgroup.Group
+	for _, h := range s.Hosts {
+		network := map[string]string{"Name": bareNetwork}
+		all.Go(func() error { return s.ask(ctx, h, http.MethodPost, "/networks/create", network, nil) })
 	}
-	for range rounds {
-		for network, name := range map[string]string{"bridge": "bare", bareNetwork: "bare, own network"} {
-			took, err := runBare(ctx, w, network)
-			if err != nil {
-				return err
-			}
-			t.add(name, create, took)
-			if took, err = replaceBare(ctx, w, network); err != nil {
-				return err
-			}
-			t.add(name, crash, took)
-			if took, err = updateBare(ctx, w, network); err != nil {
-				return err
-			}
-			t.add(name, update, took)
-			if err := removeAll(ctx, w); err != nil {
-				return err
-			}
-		}
-	}
-	return w.onAll(ctx, "network", "rm", bareNetwork)
+	return all.Wait()
 }
 
-func runBare(ctx context.Context, w *world, network string) (time.Duration, error) {
-	started := time.Now()
+// create starts all containers at once, four on each host.
+func (s bareStarter) create(ctx context.Context) error {
 	var all errgroup.Group
 	for i := range twelve {
-		all.Go(func() error {
-			_, err := w.Hosts[i%len(w.Hosts)].RunDocker(ctx, "run", "-d", "--network", network, image1)
-			return err
-		})
+		all.Go(func() error { return startBare(ctx, s.world, s.Hosts[i%len(s.Hosts)], bareNetwork, image1) })
 	}
-	err := all.Wait()
-	return time.Since(started), err
+	return all.Wait()
 }
 
-// replaceBare kills a container and starts another one by Docker's API: the least that a replacement takes.
-func replaceBare(ctx context.Context, w *world, network string) (time.Duration, error) {
-	all, err := w.running(ctx, w.Hosts)
-	if len(all) == 0 {
-		return 0, cmp.Or(err, errors.New("no container runs"))
+// update replaces all containers, two at a time. The old ones stop after the monitor's 0.1 s, while the next batch
+// starts.
+func (s bareStarter) update(ctx context.Context) error {
+	all, err := s.running(ctx, s.Hosts)
+	if err != nil {
+		return err
 	}
-	started := time.Now()
-	err = w.ask(ctx, all[0].on, http.MethodPost, "/containers/"+all[0].ID+"/kill", nil, nil)
-	if err == nil {
-		err = startBare(ctx, w, all[0].on, network, image1)
+	var stops errgroup.Group
+	for i := 0; i < len(all)/2 && err == nil; i++ {
+		batch := []container{all[i], all[i+len(all)/2]} // on different hosts
+		var starts errgroup.Group
+		for _, old := range batch {
+			starts.Go(func() error { return startBare(ctx, s.world, old.on, bareNetwork, image2) })
+		}
+		err = starts.Wait()
+		wake.Sleep(ctx, 100*time.Millisecond)
+		for _, old := range batch {
+			path := "/containers/" + old.ID + "/stop"
+			stops.Go(func() error { return s.ask(ctx, old.on, http.MethodPost, path, nil, nil) })
+		}
 	}
-	return time.Since(started), err
+	return errors.Join(err, stops.Wait())
+}
+
+func (s bareStarter) replace(ctx context.Context, victim container) error {
+	if err := s.kill(ctx, victim); err != nil {
+		return err
+	}
+	return startBare(ctx, s.world, victim.on, bareNetwork, victim.Image)
+}
+
+func (s bareStarter) remove(ctx context.Context) error {
+	if err := removeAll(ctx, s.world); err != nil {
+		return err
+	}
+	// Ended containers would make Docker's lists longer in each round.
+	if err := s.onAll(ctx, "container", "prune", "--force"); err != nil {
+		return err
+	}
+	return s.onAll(ctx, "network", "rm", bareNetwork)
 }
 
 func startBare(ctx context.Context, w *world, h *testhosts.Host, network, image string) error {
@@ -80,32 +87,6 @@ func startBare(ctx context.Context, w *world, h *testhosts.Host, network, image 
 		return err
 	}
 	return w.ask(ctx, h, http.MethodPost, "/containers/"+next.ID+"/start", nil, nil)
-}
-
-// updateBare replaces all containers by Docker's API, two at a time: the least that a rolling update takes. The old
-// ones stop after the monitor's 0.1 s, while the next batch starts.
-func updateBare(ctx context.Context, w *world, network string) (time.Duration, error) {
-	all, err := w.running(ctx, w.Hosts)
-	if err != nil {
-		return 0, err
-	}
-	started := time.Now()
-	var stops errgroup.Group
-	for i := 0; i < len(all)/2 && err == nil; i++ {
-		batch := []container{all[i], all[i+len(all)/2]} // on different hosts
-		var starts errgroup.Group
-		for _, old := range batch {
-			starts.Go(func() error { return startBare(ctx, w, old.on, network, image2) })
-		}
-		err = starts.Wait()
-		wake.Sleep(ctx, 100*time.Millisecond)
-		for _, old := range batch {
-			path := "/containers/" + old.ID + "/stop"
-			stops.Go(func() error { return w.ask(ctx, old.on, http.MethodPost, path, nil, nil) })
-		}
-	}
-	err = errors.Join(err, stops.Wait())
-	return time.Since(started), err
 }
 
 // removeAll removes all containers of the benchmark from all hosts.

@@ -1,4 +1,4 @@
-// Package cluster measures plain `docker run`, Docker Swarm and orch in one run, on
+// Package cluster measures Docker alone, Docker Swarm and orch in one run, on
 // three hosts in namespaces of this machine. For all of them, Docker's list of
 // containers decides what runs. It also measures how a database moves between the hosts,
 // how images get there, how services scale, sleep and roll back, and how PostgreSQL fails over.
@@ -56,7 +56,6 @@ func Run(ctx context.Context, c Config) error {
 		name string
 		run  func(context.Context, *world) error
 	}{
-		{"bare", func(ctx context.Context, w *world) error { return bare(ctx, w, rounds, &t) }},
 		{"swarm", func(ctx context.Context, w *world) error {
 			return measure(ctx, w, &swarm{world: w}, rounds, onlyStarts, t.of("swarm"))
 		}},
@@ -77,6 +76,7 @@ func Run(ctx context.Context, c Config) error {
 			fmt.Fprintf(os.Stderr, "bench: skipping %s: %v\n", s.name, err)
 		}
 	}
+	starts, startErr := turns(ctx, c, rounds)
 	f, err := volumes(ctx, c, rounds)
 	pushes, pushErr := images(ctx, c, rounds)
 	kept, backupErr := backups(ctx, c, rounds)
@@ -84,7 +84,7 @@ func Run(ctx context.Context, c Config) error {
 	undone, rollbackErr := rollbacks(ctx, c, rounds)
 	overloaded, overloadErr := overloads(ctx, c, rounds)
 	survived, postgresErr := failovers(ctx, c, rounds)
-	err = errors.Join(err, pushErr, backupErr, scaleErr, rollbackErr, overloadErr, postgresErr)
+	err = errors.Join(startErr, err, pushErr, backupErr, scaleErr, rollbackErr, overloadErr, postgresErr)
 	isMeasured := len(t.took) > 0
 	if isMeasured {
 		err = errors.Join(err, t.print(c.Out))
@@ -93,6 +93,7 @@ func Run(ctx context.Context, c Config) error {
 		title string
 		figures
 	}{
+		{"12 REPLICAS BESIDE DOCKER ALONE", starts},
 		{"POSTGRESQL MOVES UNDER LOAD", f}, {"BACKUPS OF POSTGRESQL", kept},
 		{"IMAGES FROM A LAPTOP TO 3 HOSTS", pushes}, {"AUTOSCALING AND SLEEP", scaled},
 		{"ROLLBACK --NOW UNDER LOAD", undone}, {"AN OVERLOADED DOCKER", overloaded},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"syscall"
@@ -129,9 +128,7 @@ func (m *meter) freshLeader(ctx context.Context) (int, error) {
 // containers have it.
 func (m *meter) deployed(ctx context.Context, image string) (time.Duration, error) {
 	deploy := func(ctx context.Context) error { return m.deploy(ctx, image) }
-	return m.during(ctx, deploy, "twelve run "+image, func(all []container) bool {
-		return len(all) == twelve && !slices.ContainsFunc(all, func(c container) bool { return c.Image != image })
-	})
+	return m.during(ctx, deploy, "twelve run "+image, twelveRun(image))
 }
 
 // during calls change and returns how long it takes until the containers are as
@@ -182,10 +179,12 @@ func (m *meter) failed(ctx context.Context) error {
 	return m.until(ctx, m.Hosts, "twelve run as before", count(twelve))
 }
 
-// crash kills one container after the other. It first waits until they have run for
-// more than 10 s, since restarts of younger ones are delayed by a backoff.
+// restartDelayEnds is a little more than the 10 s that a container must have run for its restart not to be delayed.
+const restartDelayEnds = 11 * time.Second
+
+// crash kills one container after the other.
 func (m *meter) crash(ctx context.Context, rounds int) error {
-	if !wake.Sleep(ctx, 11*time.Second) {
+	if !wake.Sleep(ctx, restartDelayEnds) {
 		return ctx.Err()
 	}
 	all, err := m.running(ctx, m.Hosts)
@@ -194,13 +193,10 @@ func (m *meter) crash(ctx context.Context, rounds int) error {
 	}
 	for _, victim := range all[:min(rounds, len(all))] {
 		started := time.Now()
-		if err := m.ask(ctx, victim.on, http.MethodPost, "/containers/"+victim.ID+"/kill", nil, nil); err != nil {
+		if err := m.kill(ctx, victim); err != nil {
 			return err
 		}
-		err := m.until(ctx, m.Hosts, "replaced", func(now []container) bool {
-			return len(now) == twelve && !slices.ContainsFunc(now, func(c container) bool { return c.ID == victim.ID })
-		})
-		if err != nil {
+		if err := m.until(ctx, m.Hosts, "replaced", isReplaced(victim)); err != nil {
 			return err
 		}
 		m.add(crash, time.Since(started))

@@ -28,15 +28,12 @@ const (
 	rssDocker   = "dockerd's part of it, above idle"
 )
 
-// nearDocker is the goal of the lines whose time is mostly Docker's own.
-const nearDocker = "orch/own 1.05"
-
 var lines = []struct{ what, goal string }{
 	{form, ""},
-	{create, nearDocker},
-	{update, nearDocker},
+	{create, "orch/swarm 1"},
+	{update, "orch/swarm 1"},
 	{rolledBack, "orch/swarm 1"},
-	{crash, nearDocker},
+	{crash, "orch/swarm 1"},
 	{drain, ""},
 	{stopped, "0.5s"},
 	{hostCut, "5s"},
@@ -85,13 +82,12 @@ func (t *table) median(system, what string) time.Duration {
 
 func (t *table) print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "12 REPLICAS ON 3 HOSTS\tBARE\tOWN NETWORK\tSWARM\tORCH\tORCH/SWARM\tORCH/OWN\tGOAL")
+	fmt.Fprintln(w, "12 REPLICAS ON 3 HOSTS\tSWARM\tORCH\tORCH/SWARM\tGOAL")
 	for _, l := range lines {
-		bare, network := t.median("bare", l.what), t.median("bare, own network", l.what)
 		theirs, ours := t.median("swarm", l.what), t.median("orch", l.what)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s%s\t%s%s\t%s\t%s\t%s\n", l.what, short(bare), short(network),
+		fmt.Fprintf(w, "%s\t%s%s\t%s%s\t%s\t%s\n", l.what,
 			short(theirs), t.notes[[2]string{"swarm", l.what}], short(ours), t.notes[[2]string{"orch", l.what}],
-			ratio(ours, theirs), ratio(ours, network), l.goal)
+			ratio(ours, theirs), l.goal)
 	}
 	return w.Flush()
 }

@@ -207,6 +207,6 @@ func rsync(ctx context.Context, o *orch, p database.Place) (took, withSync time.
 	return took, withSync, err
 }
 
-func median[T time.Duration | uint64 | int64](all []T) T {
+func median[T time.Duration | uint64 | int64 | float64](all []T) T {
 	return slices.Sorted(slices.Values(all))[len(all)/2]
 }

@@ -121,6 +121,11 @@ func (w *world) running(ctx context.Context, on []*testhosts.Host) ([]container,
 	return ours, nil
 }
 
+// kill kills a container, and returns when it has ended.
+func (w *world) kill(ctx context.Context, c container) error {
+	return w.ask(ctx, c.on, http.MethodPost, "/containers/"+c.ID+"/kill", nil, nil)
+}
+
 // until waits until good returns true for the containers of some hosts, for at most two minutes. It lists them after
 // Docker's events, as polling would take the CPU time that it measures.
 func (w *world) until(ctx context.Context, on []*testhosts.Host, what string, good func([]container) bool) error {
@@ -187,6 +192,20 @@ func poll(ctx context.Context, limit, every time.Duration, try func(context.Cont
 // count returns a condition for until: n containers run.
 func count(n int) func([]container) bool {
 	return func(all []container) bool { return len(all) == n }
+}
+
+// twelveRun returns a condition for until: twelve containers run, all with an image.
+func twelveRun(image string) func([]container) bool {
+	return func(all []container) bool {
+		return len(all) == twelve && !slices.ContainsFunc(all, func(c container) bool { return c.Image != image })
+	}
+}
+
+// isReplaced returns a condition for until: twelve containers run, and the victim isn't among them.
+func isReplaced(victim container) func([]container) bool {
+	return func(all []container) bool {
+		return len(all) == twelve && !slices.ContainsFunc(all, func(c container) bool { return c.ID == victim.ID })
+	}
 }
 
 // inBackground runs work until stop is called, which cancels its context and waits for it.
