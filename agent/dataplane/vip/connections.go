@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/mdlayher/netlink"
+	"github.com/prometheus/procfs"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -37,6 +38,9 @@ const waiting = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT |
 
 // Connections returns those from the calling thread's network namespace to containers.
 func Connections(virtuals []*api.Virtual) (all []Connection, err error) {
+	if hasNeverConnected() {
+		return nil, nil // to list no sockets, the kernel would still walk through those of all namespaces
+	}
 	sockets, err := socketsTo(virtuals)
 	if errors.Is(err, unix.ENOENT) {
 		return nil, fmt.Errorf("the kernel lacks CONFIG_INET_TCP_DIAG: %w", errors.ErrUnsupported)
@@ -61,6 +65,17 @@ func Connections(virtuals []*api.Virtual) (all []Connection, err error) {
 		all = append(all, c)
 	}
 	return all, nil
+}
+
+// hasNeverConnected reports whether the kernel has counted no outgoing TCP connection in the calling thread's network
+// namespace, as in a database or a cache.
+func hasNeverConnected() bool {
+	thread, err := procfs.NewProc(unix.Gettid())
+	if err != nil {
+		return false
+	}
+	counters, err := thread.Snmp()
+	return err == nil && counters.ActiveOpens != nil && *counters.ActiveOpens == 0
 }
 
 // socketsTo is Connections without their targets.

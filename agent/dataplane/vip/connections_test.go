@@ -33,6 +33,11 @@ func TestReset(t *testing.T) {
 	var l net.Listener
 	inside(func() (err error) { l, err = net.Listen("tcp4", ":80"); return err })
 	defer l.Close()
+	n.do(func() {
+		if !hasNeverConnected() {
+			t.Error("a namespace that only listens would be searched")
+		}
+	})
 	virtual := netip.MustParseAddr("10.1.0.2")
 	four, six := &unix.SockaddrInet4{Addr: virtual.As4(), Port: 80}, &unix.SockaddrInet6{Addr: virtual.As16(), Port: 80}
 	clients := []struct {
