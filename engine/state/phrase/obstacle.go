@@ -10,6 +10,9 @@ type Obstacle struct {
 
 // ObstacleOf returns the obstacle that the wait of a task reports. wait may be nil.
 func ObstacleOf(wait *api.Phrase) Obstacle {
+	if wait == nil {
+		return Obstacle{} // most tasks wait for nothing, and each case below allocates its phrases
+	}
 	switch wait.GetCode() {
 	case AwaitsNode("").Code, AwaitsVolumeNode("", "").Code, AwaitsReturn("", "").Code, AwaitsTimeout("", "").Code:
 		return Obstacle{api.CauseNodeDown, argument(wait, 0)}
