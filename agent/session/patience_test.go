@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -49,4 +50,24 @@ func TestSlowEngineGetsMoreTime(t *testing.T) {
 			t.Errorf("%v, waited %v", err, s.waited)
 		}
 	})
+}
+
+// An agent tells the engine how long it waits, which is longer once it knows that the cluster is large.
+func TestPatienceGrowsWithTheCluster(t *testing.T) {
+	patiences := make(chan time.Duration, 10)
+	r := beginOver(t, func(t *testing.T, h http.Handler) (http.RoundTripper, string) {
+		return socketsWith(t, h, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			patiences <- api.PatienceOf(hello.SupportedProtos)
+			return nil, nil
+		}})
+	})
+	r.welcome(5 * time.Second)
+	if got := <-patiences; got != 3*time.Second {
+		t.Errorf("the first connection names %v", got)
+	}
+	r.e.end <- errors.New("the session is over")
+	r.welcome(time.Hour)
+	if got := <-patiences; got != 7*time.Second {
+		t.Errorf("the second connection names %v", got)
+	}
 }

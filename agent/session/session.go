@@ -91,16 +91,11 @@ type Config struct {
 const (
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
-
-	// The timeout of the engine's welcome doubles after each timeout, up to maxWelcomeTimeout, as
-	// abandoned requests only make a slow engine slower.
-	firstWelcomeTimeout = 3 * time.Second
-	maxWelcomeTimeout   = 4 * firstWelcomeTimeout
 )
 
 // Run keeps the agent connected until ctx ends.
 func Run(ctx context.Context, c Config) error {
-	s := &keeper{Config: c, welcomeTimeout: firstWelcomeTimeout}
+	s := &keeper{Config: c, welcomeTimeout: api.MinPatience}
 	if s.Unpack == nil {
 		s.Unpack = packed.Unpack
 	}
@@ -173,9 +168,9 @@ func (s *keeper) newClient() *http.Client {
 	t.TLSNextProto = nil            // it refers to the original's connections
 	t.IdleConnTimeout = time.Second // logs may still be using the connection when the session ends
 	if c := t.TLSClientConfig; c != nil {
-		// No engine selects this protocol. It marks the connection as a session's, whose handshake an engine may delay
-		// when many agents connect at once.
-		c.NextProtos = append(slices.Clip(c.NextProtos), api.SessionProtocol)
+		// No engine selects these protocols. They mark the connection as a session's, whose handshake an engine may
+		// delay when many agents connect at once.
+		c.NextProtos = append(slices.Clip(c.NextProtos), api.SessionProtocol, api.PatienceProtocol(s.welcomeTimeout))
 	}
 	return &http.Client{Transport: t}
 }
@@ -205,7 +200,7 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 	welcome, err := s.greet(stream, hello)
 	if hasTimedOut := !late.Stop(); hasTimedOut {
 		waited := s.welcomeTimeout
-		s.welcomeTimeout = min(2*waited, maxWelcomeTimeout)
+		s.welcomeTimeout = min(2*waited, api.MaxPatience) // abandoned requests only make a slow engine slower
 		return fmt.Errorf("the engine did not answer a hello within %s", waited)
 	}
 	if err != nil {
@@ -215,8 +210,8 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 		return errors.New("the engine did not welcome this agent")
 	}
 	s.welcomed = time.Now()
-	s.welcomeTimeout = firstWelcomeTimeout
 	s.heartbeat = welcome.Heartbeat.AsDuration()
+	s.welcomeTimeout = api.PatienceFor(s.heartbeat)
 	if s.Connected != nil {
 		s.Connected(true)
 		defer s.Connected(false)

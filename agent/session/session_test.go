@@ -125,7 +125,13 @@ type rig struct {
 
 // socketsTo starts a server, and returns a transport and the address that lead to it.
 func socketsTo(t *testing.T, h http.Handler) (http.RoundTripper, string) {
+	return socketsWith(t, h, nil)
+}
+
+// socketsWith is socketsTo with the server's TLS settings.
+func socketsWith(t *testing.T, h http.Handler, settings *tls.Config) (http.RoundTripper, string) {
 	server := httptest.NewUnstartedServer(h)
+	server.TLS = settings
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	tr := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}

@@ -20,25 +20,28 @@ const (
 	// maxLag is how far the pacer's schedule may fall behind the clock. Sleeps of a few milliseconds often end late, so
 	// the next handshakes may catch up. The limit keeps a quiet hour from allowing a burst.
 	maxLag = 15 * time.Millisecond
-	// admitTimeout is how long a handshake may wait, and leaderTimeout how long a session may then wait for a leader.
-	// Together, they are less than an agent waits for its welcome.
-	admitTimeout  = 1500 * time.Millisecond
+	// leaderTimeout is how long a session may wait for a leader after its handshake.
 	leaderTimeout = time.Second
+	// afterTurn is the part of an agent's patience that its handshake may not spend in the queue.
+	afterTurn = leaderTimeout + 500*time.Millisecond
+	// handshakeTimeout is how long a handshake may take from its turn.
+	handshakeTimeout = 10 * time.Second
 )
 
 var errCrowded = errors.New("too many agents are connecting")
 
-// Paced returns a server's TLS settings, changed so that agents connect one after the other; those that would wait long
-// are refused before any cryptography. Engines and operators don't wait. Otherwise the handshakes of all nodes delay
-// raft's heartbeats until the new leader steps down, and all nodes connect again. The limit in package ca doesn't
+// Paced returns a server's TLS settings, changed so that agents connect one after the other. An agent whose patience
+// runs out is refused before any cryptography. Engines and operators don't wait. Otherwise the handshakes of all nodes
+// delay raft's heartbeats until the new leader steps down, and all nodes connect again. The limit in package ca doesn't
 // prevent that: it lets handshakes take all cores, and has one queue for everyone.
 func Paced(server *tls.Config) *tls.Config {
 	agents := &pacer{turn: make(chan struct{}, 1)}
 	paced := server.Clone()
 	paced.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		isAgent := slices.Contains(hello.SupportedProtos, api.SessionProtocol)
-		if isAgent && !agents.awaitTurn() {
-			return nil, errCrowded
+		if slices.Contains(hello.SupportedProtos, api.SessionProtocol) {
+			if err := agents.admit(hello); err != nil {
+				return nil, err
+			}
 		}
 		if server.GetConfigForClient == nil {
 			return nil, nil // crypto/tls then uses the settings as they are
@@ -54,11 +57,20 @@ type pacer struct {
 	next time.Time     // the start of the newest turn; only the holder of turn uses it
 }
 
-// awaitTurn waits until a handshake may start. It returns false if others are still ahead after admitTimeout.
-func (p *pacer) awaitTurn() bool {
+// admit lets an agent's handshake wait for its turn.
+func (p *pacer) admit(hello *tls.ClientHelloInfo) error {
+	if !p.awaitTurn(api.PatienceOf(hello.SupportedProtos) - afterTurn) {
+		return errCrowded
+	}
+	// The wait may have used up the deadline that the HTTP server has set for the handshake.
+	return hello.Conn.SetDeadline(time.Now().Add(handshakeTimeout))
+}
+
+// awaitTurn waits until a handshake may start. It returns false if others are still ahead after the timeout.
+func (p *pacer) awaitTurn(timeout time.Duration) bool {
 	select {
 	case p.turn <- struct{}{}:
-	case <-time.After(admitTimeout):
+	case <-time.After(timeout):
 		return false
 	}
 	p.next = span.Later(p.next, time.Now().Add(-maxLag))
