@@ -53,15 +53,15 @@ func images(ctx context.Context, c Config, rounds int) (f figures, err error) {
 	return f, nil
 }
 
-// changedLayer gets images with a new top layer to all nodes, in turn with orch and through a registry. The first
-// round sends the base, and doesn't count.
+// changedLayer gets images with a new top layer to all nodes, in turn with orch, with Docker alone, and through a
+// registry. The first round sends the base, and doesn't count.
 func changedLayer(ctx context.Context, l *laptop, rounds int, f *figures) error {
 	registry, stop, err := startRegistry(ctx, l)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	var saves, ours, theirs []time.Duration
+	var saves, loads, ours, theirs []time.Duration
 	var sent, registrySent, compressed []int64
 	for range 1 + rounds {
 		if err := l.buildNext(ctx, appImage); err != nil {
@@ -96,6 +96,12 @@ func changedLayer(ctx context.Context, l *laptop, rounds int, f *figures) error 
 		}
 		sent = append(sent, bytes)
 
+		load, err := loadNextLayer(ctx, l)
+		if err != nil {
+			return err
+		}
+		loads = append(loads, load)
+
 		name := fmt.Sprintf("%s/app:%d", registry, l.version)
 		if err := l.buildNext(ctx, name); err != nil {
 			return err
@@ -119,6 +125,8 @@ func changedLayer(ctx context.Context, l *laptop, rounds int, f *figures) error 
 	save, peer := median(saves[1:]), median(theirs[1:])
 	f.add("a changed layer on three nodes, after the build", short(median(ours[1:])),
 		fmt.Sprintf("docker save %s; push and pulls %s", short(save), short(peer)), "at most "+short(save+peer*12/10))
+	load := median(loads[1:])
+	f.add("its floor: docker save, then docker load of the layer", short(save+load), "the loads "+short(load), "")
 	return nil
 }
 

@@ -144,32 +144,37 @@ func (l *laptop) buildNext(ctx context.Context, name string) error {
 	return err
 }
 
-// inspect returns the id that orch gives an image, and the size of its top layer after gzip at the default level.
-func (l *laptop) inspect(ctx context.Context, name string) (id string, gzipped int64, err error) {
+// save returns the archive of one of the laptop's images. The caller closes it.
+func (l *laptop) save(ctx context.Context, name string) (*imagearchive.Archive, error) {
 	cmd := l.host.Command(ctx, "docker", "save", name)
 	saved, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
-		return "", 0, err
+		return nil, err
 	}
-	archive, err := imagearchive.Read(saved, l.dir)
-	if err == nil {
-		defer archive.Close()
+	archive, readErr := imagearchive.Read(saved, l.dir)
+	if err := errors.Join(readErr, saved.Close(), cmd.Wait()); err != nil {
+		if archive != nil {
+			_ = archive.Close() // it was never read
+		}
+		return nil, fmt.Errorf("docker save: %w", err)
 	}
-	if err := errors.Join(err, saved.Close(), cmd.Wait()); err != nil {
-		return "", 0, fmt.Errorf("docker save: %w", err)
-	}
-	image := archive.Images[0]
-	layer, err := image.OpenLayer(len(image.DiffIDs) - 1)
+	return archive, nil
+}
+
+// inspect returns the id that orch gives an image, and the size of its top layer after gzip at the default level.
+func (l *laptop) inspect(ctx context.Context, name string) (id string, gzipped int64, err error) {
+	archive, err := l.save(ctx, name)
 	if err != nil {
 		return "", 0, err
 	}
-	defer layer.Close()
+	defer archive.Close()
+	image := archive.Images[0]
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
-	_, err = io.Copy(w, layer)
+	_, err = copyLayer(w, image, len(image.DiffIDs)-1)
 	err = errors.Join(err, w.Close())
 	return image.ID, int64(compressed.Len()), err
 }
