@@ -157,7 +157,7 @@ func (d docker) readArchive(ctx context.Context, id string) (*imagearchive.Archi
 	}
 	cmd := d.command(ctx, "save", id)
 	cmd.Stderr = term.Raw(d.log)
-	out, err := cmd.StdoutPipe()
+	out, err := cmd.StdoutPipe() // a file would be faster, but Docker's snap package may not be allowed to write to it
 	if err == nil {
 		err = cmd.Start()
 	}
