@@ -2,7 +2,6 @@ package pump
 
 import (
 	"container/list"
-	"encoding/binary"
 	"errors"
 	"os"
 	"sync"
@@ -11,6 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// maxTurn is how long a busy loop goes on starting new rounds before other goroutines get its processor.
+const maxTurn = time.Millisecond
 
 // loop is one goroutine with a level-triggered epoll instance (see epoll(7)). Each ready socket gets one read per
 // round, so a bulk stream can't starve the others, and no read is needed to learn that a socket is empty.
@@ -97,14 +99,14 @@ func (l *loop) add(job func()) bool {
 	}
 	l.jobs = append(l.jobs, job)
 	if len(l.jobs) == 1 { // otherwise the bell has already rung
-		_, _ = unix.Write(l.bell, binary.NativeEndian.AppendUint64(nil, 1)) // only fails if the counter overflows
+		ringBell(l.bell)
 	}
 	return true
 }
 
 // ready runs the jobs.
 func (l *loop) ready(uint32) {
-	_, _ = unix.Read(l.bell, l.buffer[:8]) // resets the bell first, so that a job that is added later rings it again
+	resetBell(l.bell) // first, so that a job that is added later rings it again
 	l.mu.Lock()
 	jobs := l.jobs
 	l.jobs = nil
@@ -121,27 +123,35 @@ func (l *loop) run() {
 	events := make([]unix.EpollEvent, 256)
 	raw, _ := l.file.SyscallConn() // only fails for a nil file
 	err := raw.Read(func(uintptr) bool {
-		for !l.hasEnded {
-			n, err := unix.EpollWait(l.epoll, events, 0)
-			if err != nil && err != unix.EINTR {
-				panic(os.NewSyscallError("epoll_wait", err)) // only for invalid arguments
-			}
-			if n == 0 {
-				return false // wait in Go's poller
-			}
-			for _, e := range events[:max(n, 0)] { // n is -1 after EINTR
-				if w := l.watched[e.Fd]; w != nil && w.serial == e.Pad {
-					w.handler.ready(e.Events)
-				}
-			}
-		}
-		return true
+		l.takeTurn(events)
+		return l.hasEnded // otherwise, wait in Go's poller
 	})
 	if err != nil {
 		panic(err) // nothing else closes the file or sets a deadline
 	}
 	for _, w := range l.watched {
 		w.handler.abort()
+	}
+}
+
+// takeTurn handles events until there are none, the loop has ended, or maxTurn has passed. space is a buffer for them.
+func (l *loop) takeTurn(space []unix.EpollEvent) {
+	start := time.Now()
+	for !l.hasEnded {
+		events := readyEvents(l.epoll, space)
+		if len(events) == 0 {
+			return
+		}
+		for _, e := range events {
+			if w := l.watched[e.Fd]; w != nil && w.serial == e.Pad {
+				w.handler.ready(e.Events)
+			}
+		}
+		// Busy loops may occupy all processors, and Go only polls the sockets of other goroutines when one is free.
+		if time.Since(start) >= maxTurn {
+			ringBell(l.bell) // Go's poller only reports new events, so it wouldn't resume the loop for the others
+			return
+		}
 	}
 }
 

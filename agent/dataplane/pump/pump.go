@@ -17,7 +17,7 @@ import (
 
 // Pump is a set of event loops. The zero value is ready; Close must follow its use. It is safe for concurrent use.
 type Pump struct {
-	// Loops is the number of event loops. The default is one for every two CPUs, and at most 16.
+	// Loops is the number of event loops. The default is one for each CPU, and at most 16.
 	Loops int
 
 	mu      sync.Mutex
@@ -38,7 +38,7 @@ func (p *Pump) Start() error {
 	}
 	n := p.Loops
 	if n == 0 {
-		n = min(max(runtime.GOMAXPROCS(0)/2, 1), 16)
+		n = min(runtime.GOMAXPROCS(0), 16)
 	}
 	var all []*loop
 	for range n {

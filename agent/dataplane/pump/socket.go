@@ -3,13 +3,41 @@ package pump
 import (
 	"encoding/binary"
 	"net/netip"
+	"os"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
 // No socket here blocks, so the frequent system calls are raw: they don't tell Go's scheduler, which would
-// hand the loop's processor to another thread whenever the kernel runs the peer that a call has woken.
+// hand the loop's processor to another thread whenever the kernel runs the peer that a call has woken. Telling it would
+// also wake the runtime's monitor thread, which then runs every 20 µs for a while.
+
+// readyEvents returns the events of an epoll instance in space, without waiting for any.
+func readyEvents(epoll int, space []unix.EpollEvent) []unix.EpollEvent {
+	for {
+		n, _, no := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT,
+			uintptr(epoll), uintptr(unsafe.Pointer(unsafe.SliceData(space))), uintptr(len(space)), 0, 0, 0)
+		if no == 0 {
+			return space[:n]
+		}
+		if no != unix.EINTR {
+			panic(os.NewSyscallError("epoll_pwait", no)) // only for invalid arguments
+		}
+	}
+}
+
+// ringBell makes an eventfd readable. That only fails if its counter overflows, see eventfd(2).
+func ringBell(fd int) {
+	count := uint64(1)
+	_, _, _ = unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count))
+}
+
+// resetBell undoes all calls of ringBell.
+func resetBell(fd int) {
+	var count uint64
+	_, _, _ = unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count))
+}
 
 func receive(fd int, into []byte) (int, error) { return transfer(unix.SYS_RECVFROM, fd, into, 0) }
 
