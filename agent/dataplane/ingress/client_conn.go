@@ -10,7 +10,8 @@ import (
 )
 
 // parkAfter is how long a connection waits for a request, at most, before it gives up its goroutine and its exchange.
-// Parking costs system calls and a new stack, which a busy connection shouldn't pay for each request.
+// Parking costs system calls and a new stack, which a busy connection shouldn't pay for each request. Any other one is
+// parked right after its response, see parksAtOnce.
 const parkAfter = 40 * time.Millisecond
 
 // socket is a client's connection.
@@ -29,8 +30,10 @@ type clientConn struct {
 	fixed   *backend // only for the translator: all requests go there, whatever the frontend's rules say
 	address string   // of the client, or of a load balancer that sends requests of several; empty: the translator's
 
-	waiting atomic.Bool // for a request, whether parked or not
-	parked  idle.Waiter
+	waiting  atomic.Bool // for a request, whether parked or not
+	isBusy   bool        // its last parking has ended within parkAfter
+	parkedAt time.Time
+	parked   idle.Waiter
 }
 
 // connection serves the requests of a client at an address, of which some bytes were already read. They all go to the
@@ -61,7 +64,8 @@ func (c *clientConn) run(read []byte) {
 			c.remove(c)
 			return
 		case staysIdle:
-			deadline := time.Now().Add(c.front.limits.Idle - parkAfter)
+			c.parkedAt = time.Now()
+			deadline := c.parkedAt.Add(c.front.limits.Idle)
 			if err := c.parked.Wait(c.raw, deadline, c.resume); err == nil {
 				return // resume continues in another goroutine
 			}
@@ -82,6 +86,7 @@ func (c *clientConn) resume(hasTimedOut bool) {
 		c.finish()
 		return
 	}
+	c.isBusy = time.Since(c.parkedAt) < parkAfter
 	c.run(nil)
 }
 

@@ -133,6 +133,27 @@ func TestParkedConnections(t *testing.T) {
 	}
 }
 
+func TestWhichConnectionsAreParkedAtOnce(t *testing.T) {
+	unread := rest{in: new([chunk]byte), to: 1}
+	for name, c := range map[string]struct {
+		conn *clientConn
+		in   string
+		want bool
+	}{
+		"idle":             {&clientConn{}, "", true},
+		"idle, with TLS":   {&clientConn{secured: &secured{wire: &wire{}}}, "", true},
+		"busy":             {&clientConn{isBusy: true}, "", false},
+		"another request":  {&clientConn{}, "GET", false},
+		"part of a record": {&clientConn{secured: &secured{wire: &wire{}, rest: unread}}, "", false},
+		"another record":   {&clientConn{secured: &secured{wire: &wire{rest: unread}}}, "", false},
+	} {
+		x := &exchange{clientConn: c.conn, in: []byte(c.in)}
+		if got := x.parksAtOnce(); got != c.want {
+			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}
+
 func TestIdleConnectionsTimeOut(t *testing.T) {
 	for _, protocol := range []string{api.ProtocolHTTP, api.ProtocolHTTPS} {
 		newKeptClient(t, protocol, Limits{Idle: 5 * parkAfter}).expectEnd()

@@ -86,7 +86,11 @@ var errIdle = errors.New("the connection is idle")
 
 // serveRequests serves until the connection ends, is idle, or turns out to be HTTP/2.
 func (x *exchange) serveRequests(ctx context.Context) connOutcome {
+	hasResponded := false
 	for x.markWaiting() {
+		if hasResponded && x.parksAtOnce() {
+			return staysIdle
+		}
 		size, err := x.readHead()
 		if err == errIdle {
 			return staysIdle
@@ -118,8 +122,17 @@ func (x *exchange) serveRequests(ctx context.Context) connOutcome {
 			return closes
 		}
 		x.reset()
+		hasResponded = true
 	}
 	return closes
+}
+
+// parksAtOnce reports whether the connection is parked after a response, without waiting for parkAfter. Most clients
+// pause for longer. Waiting would take a stack meanwhile, and memory in Go's poller for as long as they are connected.
+func (x *exchange) parksAtOnce() bool {
+	// A pipelined request that has already left the socket would never end the parking.
+	hasBuffered := len(x.in) > 0 || (x.secured != nil && x.secured.hasBuffered())
+	return !x.isBusy && !hasBuffered
 }
 
 // refuseHead responds to a request whose head is invalid.

@@ -62,6 +62,9 @@ func (s *secured) Read(p []byte) (int, error) {
 	return s.rest.take(p, len(p)), nil
 }
 
+// hasBuffered reports whether there is something to read that has already left the socket.
+func (s *secured) hasBuffered() bool { return s.rest.hasData() || s.wire.rest.hasData() }
+
 // next waits for data, calls begun, and reads it into a buffer from chunks. At the end of the connection n is 0 and b
 // nil.
 func (s *secured) next(begun func()) (b *[chunk]byte, n int, err error) {
