@@ -216,6 +216,9 @@ func (x *exchange) tunnel(u *upstream) {
 		return
 	}
 	x.record.fromClient().add(len(x.in))
+	// A tunnel may last for days, and must not keep the task's read buffer, of which the response's fields are slices.
+	u.in = nil
+	x.response = response{headers: x.response.emptied()}
 	_ = x.client.SetReadDeadline(time.Time{})
 	x.front.splice(x.client, u.Conn, x.record.toClient(), x.record.fromClient())
 }

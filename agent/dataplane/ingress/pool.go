@@ -20,7 +20,9 @@ const (
 	// sent twice: the task may close an older one at the same moment.
 	maxIdleForUnsafe = time.Second
 
-	smallHead = 4 << 10 // initial buffer size in bytes for a response's head
+	// smallHead is the initial size in bytes of the buffer for a response's head. A body that also fits needs no read
+	// and no write of its own.
+	smallHead = 8 << 10
 )
 
 // pool keeps idle connections to tasks for later requests. It is safe for concurrent use.
