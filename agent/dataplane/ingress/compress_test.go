@@ -1,12 +1,14 @@
 package ingress
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httputil"
 	"strconv"
 	"strings"
 	"testing"
@@ -177,6 +179,25 @@ func TestCompression(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A body that has arrived with its head goes out in one write, and what the task has sent after it stays unread.
+func TestCompressionOfBufferedBody(t *testing.T) {
+	page := prose(2000)
+	for _, encoding := range bothEncodings.Encodings {
+		in := bufio.NewReader(strings.NewReader(string(page) + "stray"))
+		_, _ = in.Peek(1)
+		x := &exchange{download: bodyCopier{in: in}} // it has no client to write to
+		x.response.body = framing{length: int64(len(page))}
+		x.response.encoder = takeEncoder([]string{encoding})
+		if err := x.copyResponse(); err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(decoded(t, encoding, httputil.NewChunkedReader(bytes.NewReader(x.download.out))))
+		if err != nil || !bytes.Equal(body, page) || in.Buffered() != len("stray") {
+			t.Errorf("%s: %d of %d bytes, %d left, %v", encoding, len(body), len(page), in.Buffered(), err)
+		}
+	}
 }
 
 // What a task has sent arrives while it waits. If it then fails, neither HTTP nor the encoding shows a complete body.

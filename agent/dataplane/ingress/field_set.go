@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"orch/agent/dataplane/rules"
@@ -21,20 +22,26 @@ type fieldSet interface {
 func (h *headers) Values(name string) (all []string) {
 	for _, l := range h.lines {
 		if hasName(l, name) {
-			all = append(all, string(bytes.Trim(l[len(name)+1:], " \t")))
+			all = append(all, string(valueOf(l, name)))
 		}
 	}
 	return all
 }
 
 func (h *headers) Add(name, value string) { h.lines = append(h.lines, []byte(name+": "+value)) }
-func (h *headers) Del(name string)        { h.drop(func(n []byte) bool { return equalFold(n, name) }) }
 func (h *headers) Get(name string) string { return string(h.value(name)) }
+
+func (h *headers) Del(name string) {
+	h.lines = slices.DeleteFunc(h.lines, func(line []byte) bool { return hasName(line, name) })
+}
 
 // hasName reports whether a line is a field with this name.
 func hasName(line []byte, name string) bool {
 	return len(line) > len(name) && line[len(name)] == ':' && equalFold(line[:len(name)], name)
 }
+
+// valueOf returns the value in a line that has this name.
+func valueOf(line []byte, name string) []byte { return bytes.Trim(line[len(name)+1:], " \t") }
 
 // namesOf yields the name of each field.
 func namesOf(f fieldSet) iter.Seq[string] {
@@ -69,8 +76,8 @@ func asMap(f fieldSet) http.Header {
 // value returns the value of the first field of that name, or nil.
 func (h *headers) value(name string) []byte {
 	for _, l := range h.lines {
-		if n, value, _ := bytes.Cut(l, colon); equalFold(n, name) {
-			return bytes.Trim(value, " \t")
+		if hasName(l, name) {
+			return valueOf(l, name)
 		}
 	}
 	return nil
