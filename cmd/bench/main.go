@@ -3,7 +3,7 @@
 // this machine; none makes it fail.
 //
 //	bench [-orch bin/orch] [-rounds 5] [-only eval,compose,start,rollouts,idle,heal,update]
-//	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,volumes,move,memory,faults,images]
+//	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,idle,volumes,move,memory,faults,images]
 //	               [-only backups,backup-speed,backup-faults]
 //	               [-only rollback,overload] [-replicas 12]
 //	               [-only postgres,postgres-updates,postgres-faults]

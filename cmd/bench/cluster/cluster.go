@@ -34,7 +34,8 @@ type Config struct {
 	// Only is a comma-separated list of "bare", "swarm", "orch", "hang", "images", "volumes", which stands for "move",
 	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback",
 	// "overload", and "postgres", which stands for "postgres-updates" and "postgres-faults".
-	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers.
+	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers. With "idle",
+	// they only create containers and then idle. "idle" alone stands for "swarm,orch,idle".
 	Only string
 	// Megabytes is the size of the large image of the part "images"; its app's base has an eighth of it. Default 2000.
 	Megabytes int
@@ -51,21 +52,23 @@ type Config struct {
 func Run(ctx context.Context, c Config) error {
 	rounds := cmp.Or(max(c.Rounds, 0), 3)
 	t := table{took: map[[2]string][]time.Duration{}, notes: map[[2]string]string{}}
-	onlyStarts := c.Only != "" && c.has("starts")
+	if c.Only == "idle" {
+		c.Only = "swarm,orch,idle"
+	}
 	for _, s := range []struct {
 		name string
 		run  func(context.Context, *world) error
 	}{
 		{"bare", func(ctx context.Context, w *world) error { return bare(ctx, w, rounds, &t) }},
 		{"swarm", func(ctx context.Context, w *world) error {
-			return measure(ctx, w, &swarm{world: w}, rounds, onlyStarts, t.of("swarm"))
+			return measure(ctx, w, &swarm{world: w}, rounds, c.steps(), t.of("swarm"))
 		}},
 		{"orch", func(ctx context.Context, w *world) error {
 			o, err := newOrch(w, c.Orch)
 			if err != nil {
 				return err
 			}
-			return measure(ctx, w, o, rounds, onlyStarts, t.of("orch"))
+			return measure(ctx, w, o, rounds, c.steps(), t.of("orch"))
 		}},
 		{"hang", func(ctx context.Context, w *world) error { return hang(ctx, w, c.Orch, t.of("orch")) }},
 	} {
@@ -114,6 +117,21 @@ func (c Config) has(parts ...string) bool {
 	return c.Only == "" || slices.ContainsFunc(strings.Split(c.Only, ","), func(s string) bool {
 		return slices.Contains(parts, s)
 	})
+}
+
+// steps returns the names of the steps that Swarm and orch are limited to, or nil if they take all.
+func (c Config) steps() []string {
+	if c.Only == "" {
+		return nil
+	}
+	var steps []string
+	if c.has("starts") {
+		steps = append(steps, "create", "update", "crash")
+	}
+	if c.has("idle") {
+		steps = append(steps, "create", "idle")
+	}
+	return steps
 }
 
 // skips reports whether a measurement is left out, because none of its parts is selected, or because this machine lacks

@@ -58,8 +58,8 @@ type meter struct {
 
 // measure takes all measurements. Their order matters: each starts with the state
 // that the previous one leaves. One that fails is skipped and its error printed.
-// With onlyStarts, it takes only those that Docker alone has, too.
-func measure(ctx context.Context, w *world, s system, rounds int, onlyStarts bool, t column) error {
+// Unless steps is nil, it takes only those that are named there.
+func measure(ctx context.Context, w *world, s system, rounds int, steps []string, t column) error {
 	before, _, err := memory(w, "dockerd")
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func measure(ctx context.Context, w *world, s system, rounds int, onlyStarts boo
 		{"host cut off", rounds, m.hostCut},
 		{"leader cut off", rounds, m.leaderCut},
 	} {
-		if onlyStarts && !slices.Contains([]string{"create", "update", "crash"}, part.name) {
+		if steps != nil && !slices.Contains(steps, part.name) {
 			continue
 		}
 		for range part.rounds {
