@@ -88,7 +88,7 @@ func kindOf(name string) (string, error) {
 	case errors.Is(err, unix.EPERM):
 		return "", errors.New("creating network devices requires root")
 	}
-	tun, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
+	tun, err := os.OpenFile(tunFile, os.O_RDWR, 0)
 	if err != nil {
 		return "", fmt.Errorf("the kernel has neither WireGuard nor a tun device: %w", err)
 	}
@@ -98,7 +98,8 @@ func kindOf(name string) (string, error) {
 // choosePort returns the port of the existing device, the given one, or a free one.
 func (m *Mesh) choosePort(port int) (int, error) {
 	switch d, err := m.device(); {
-	case err == nil && d.ListenPort > 0:
+	// A device without a key has never been configured, so its port is a random one that no peer or firewall knows.
+	case err == nil && d.ListenPort > 0 && d.PrivateKey != (wgtypes.Key{}):
 		return d.ListenPort, nil
 	case errors.Is(err, errHangs):
 		return port, nil // most likely the device's

@@ -14,7 +14,6 @@ import (
 	"golang.zx2c4.com/wireguard/conn"
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/ipc"
-	"golang.zx2c4.com/wireguard/tun"
 
 	"orch/internal/child"
 	"orch/internal/wake"
@@ -30,12 +29,15 @@ func Main(args []string) error {
 
 // serve runs a device until it is removed or the process gets SIGTERM.
 func serve(name string, up func() bool) error {
-	link, err := tun.CreateTUN(name, MTU)
+	link, err := createTUN(name)
 	if err != nil {
 		return fmt.Errorf("cannot create a tun device: %w", err)
 	}
 	dev := device.NewDevice(link, conn.NewDefaultBind(), device.NewLogger(device.LogLevelSilent, ""))
 	defer dev.Close()
+	if err := dev.Up(); err != nil { // nothing tells it when the link comes up, see createTUN
+		return fmt.Errorf("cannot start WireGuard: %w", err)
+	}
 	file, err := ipc.UAPIOpen(name)
 	if err != nil {
 		return err
