@@ -1,11 +1,13 @@
 package ca
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -40,6 +42,9 @@ func NewWallet(c Credentials) (*Wallet, error) {
 
 // Set replaces the credentials. After an error, the old ones stay.
 func (w *Wallet) Set(c Credentials) error {
+	if w.holds(c) {
+		return nil // an engine gets its membership every second, and needn't parse the same certificates again
+	}
 	roots := x509.NewCertPool()
 	for _, der := range c.Roots {
 		root, err := x509.ParseCertificate(der)
@@ -69,6 +74,20 @@ func (w *Wallet) Set(c Credentials) error {
 	w.leaf = leaf
 	w.roots = roots
 	return nil
+}
+
+// holds reports whether Set has stored these credentials already.
+func (w *Wallet) holds(c Credentials) bool {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if w.pair == nil {
+		return false // nothing was stored yet
+	}
+	return c.Key == w.creds.Key &&
+		bytes.Equal(c.Certificate, w.creds.Certificate) &&
+		slices.EqualFunc(c.Roots, w.creds.Roots, bytes.Equal) &&
+		slices.EqualFunc(c.Bridges, w.creds.Bridges, bytes.Equal) &&
+		slices.Equal(c.Engines, w.creds.Engines)
 }
 
 // Credentials returns the current credentials.
