@@ -57,6 +57,18 @@ func nextCheck(nodes []*api.Node, contacts []contact, heartbeat time.Duration, n
 	return max(pause, shortest)
 }
 
+// shareWakeUp shortens the pause before a check, so that it ends when raft's heartbeats wake an idle leader anyway. By
+// then, the nodes have usually been heard. If not, enough time is left for another check at the end of the whole pause.
+func shareWakeUp(pause, heartbeat time.Duration, now time.Time) time.Duration {
+	const tick = 200 * time.Millisecond
+	shortest := heartbeat / 10
+	untilTick := now.Add(pause - shortest).Truncate(tick).Sub(now)
+	if untilTick < shortest {
+		return pause // there is no time for two checks
+	}
+	return untilTick
+}
+
 // awaitCheck waits for pause, or only a tenth of a heartbeat if nodes change. It returns false if ctx has ended.
 func (d *Dispatcher) awaitCheck(ctx context.Context, pause time.Duration) bool {
 	earliest := time.Now().Add(d.heartbeat() / 10)
@@ -105,6 +117,7 @@ func (d *Dispatcher) supervise(ctx context.Context) {
 		contacts, missing := d.contacts(nodes, now)
 		clock.grace = clock.grace.next(now, d.wasListening(now.Sub(wakeAt)), missing)
 		pause = nextCheck(nodes, contacts, d.heartbeat(), now)
+		pause = shareWakeUp(pause, d.heartbeat(), now)
 
 		liveness := d.markNodes(ctx, nodes, contacts, clock, now)
 		// The next round passes the list on to all nodes, as a part of the endpoint table.

@@ -47,6 +47,26 @@ func TestNextCheck(t *testing.T) {
 	}
 }
 
+// A check that is moved to a tick never delays the one that finds a node silent.
+func TestShareWakeUp(t *testing.T) {
+	const ms = time.Millisecond
+	tick := time.Unix(1000, 0)
+	require.Equal(t, 600*ms, shareWakeUp(700*ms, time.Second, tick))
+	require.Equal(t, 100*ms, shareWakeUp(100*ms, time.Second, tick))
+	for offset := time.Duration(0); offset < 200*ms; offset += 10 * ms {
+		for pause := 100 * ms; pause <= time.Second; pause += 10 * ms {
+			now := tick.Add(offset)
+			shared := shareWakeUp(pause, time.Second, now)
+			if shared == pause {
+				continue
+			}
+			require.Zero(t, (offset+shared)%(200*ms), "it ends at a tick")
+			require.GreaterOrEqual(t, shared, 100*ms, "checks keep their distance")
+			require.GreaterOrEqual(t, pause-shared, 100*ms, "the next check can be on time")
+		}
+	}
+}
+
 func TestGraceOfThePredecessor(t *testing.T) {
 	const ms = time.Millisecond
 	g := grace{end: time.Now()}
