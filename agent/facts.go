@@ -28,8 +28,7 @@ const dockerRestart = "Docker has just stopped or started"
 // pollRuntimes updates the facts of the runtimes until ctx ends. It closes known after the first update.
 // A runtime that hangs delays nothing else.
 func (a *Agent) pollRuntimes(ctx context.Context, known chan struct{}) {
-	tick := time.NewTicker(factsInterval)
-	defer tick.Stop()
+	due := time.After(wake.Aligned(factsInterval))
 	for isFirst := true; ; isFirst = false {
 		now := a.worker.Facts(ctx)
 		hadDocker := a.isUsable(api.RuntimeDocker)
@@ -52,7 +51,8 @@ func (a *Agent) pollRuntimes(ctx context.Context, known chan struct{}) {
 		case <-a.docker.Interrupted():
 			a.plane.Disrupted(dockerRestart)
 		case <-a.worker.Doubts():
-		case <-tick.C:
+		case <-due:
+			due = time.After(wake.Aligned(factsInterval))
 			a.plane.Tend()
 		}
 	}

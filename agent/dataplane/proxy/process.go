@@ -190,7 +190,7 @@ func (p *process) serveAgent(ctx context.Context, requests net.Listener, up func
 
 // maintain ends the process when the file of its socket is gone, and retries what has failed.
 func (p *process) maintain(ctx context.Context, file string) {
-	for wake.Sleep(ctx, maintainInterval) {
+	for wake.Sleep(ctx, wake.Aligned(maintainInterval)) {
 		if _, err := os.Lstat(file); errors.Is(err, os.ErrNotExist) {
 			p.end()
 			return

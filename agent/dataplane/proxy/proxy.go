@@ -67,14 +67,8 @@ func (c *Proxy) Run(ctx context.Context, up chan<- struct{}) error {
 	defer c.work.Wait()
 	c.keepRunning()
 	close(up)
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-			c.check(ctx)
-		}
+	for wake.Sleep(ctx, wake.Aligned(checkEvery)) {
+		c.check(ctx)
 	}
 	c.mu.Lock()
 	c.ctx = nil
