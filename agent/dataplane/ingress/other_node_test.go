@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"orch/agent/dataplane/relay"
 	"orch/engine/api"
@@ -25,7 +26,9 @@ type otherNode struct {
 // sharedConn is a connection of the ingress that a test also asks whether it is quiet.
 type sharedConn struct {
 	relayConn
-	mu sync.Mutex
+	mu        sync.Mutex
+	isWatched bool // the ingress has called Quiet since its last write, so it will see what arrives
+	isClosed  bool
 }
 
 type relayConn interface {
@@ -38,7 +41,30 @@ type relayConn interface {
 func (c *sharedConn) Quiet() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.isWatched = true
 	return c.relayConn.Quiet()
+}
+
+func (c *sharedConn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	c.isWatched = false
+	c.mu.Unlock()
+	return c.relayConn.Write(b)
+}
+
+func (c *sharedConn) Close() error {
+	c.mu.Lock()
+	c.isClosed = true
+	c.mu.Unlock()
+	return c.relayConn.Close()
+}
+
+// hasSeenData reports whether the ingress would find something to read, or has given up the connection. A relay's
+// stream only starts to watch at a call of Quiet, which the test must not make in the ingress's place.
+func (c *sharedConn) hasSeenData() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.isClosed || (c.isWatched && !c.relayConn.Quiet())
 }
 
 func newOtherNode(t testing.TB) *otherNode {
@@ -102,8 +128,10 @@ func (r *otherNode) dial(ctx context.Context, t *api.Target) (net.Conn, error) {
 func (r *otherNode) awaitData(t testing.TB) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.last.Quiet() {
-		if t.Context().Err() != nil {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	for !r.last.hasSeenData() {
+		if ctx.Err() != nil {
 			t.Fatal("no data arrived")
 		}
 	}

@@ -149,6 +149,12 @@ func (p *pool) put(u *upstream, keepAlive time.Duration) {
 		u.Close()
 		return
 	}
+	// A relay's stream only watches for data or its end from the first time that it is asked. Without this call, take
+	// would find it quiet long after the task has closed it, and a request that can't be sent twice would fail.
+	if u.peek == nil && !u.isQuiet() {
+		u.Close()
+		return
+	}
 	if u.in.Size() > smallHead {
 		u.newBuffer() // an idle connection doesn't keep the buffer of one large head
 	}
