@@ -72,8 +72,21 @@ func checkSize(ctx context.Context, peer *api.EndpointNode, size int) error {
 	if smaller.isHeavy() {
 		return lossError(smaller, peer)
 	}
+	if largest == size {
+		return nil // the mesh was down for a moment
+	}
+	if largest == 0 && !answersSmallPings(ctx, peer) {
+		return silence{"the mesh stopped answering during the check", "run `orch network check` again"}
+	}
 	seen := fmt.Sprintf("small packets arrive, packets of %d bytes don't", size)
 	return partialLoss{seen, mtuAdvice(largest, meshOverhead)}
+}
+
+// answersSmallPings reports whether any small ping gets a reply through the mesh.
+func answersSmallPings(ctx context.Context, peer *api.EndpointNode) bool {
+	small := volley{sizes: slices.Repeat([]int{smallestPacket}, smallPings), timeout: checkTimeout}
+	answered, _ := small.send(ctx, peer.MeshAddress)
+	return answered.last() >= 0
 }
 
 const noHandshake = "no handshake yet"

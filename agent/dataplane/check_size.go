@@ -20,24 +20,29 @@ const (
 	vxlanOverhead, meshOverhead = 50, 60
 )
 
-// largestPacket returns the size in bytes of the largest ping below a limit to which an address replies, or 0 if that
+// largestPacket returns the size in bytes of the largest ping up to a limit to which an address replies, or 0 if that
 // is unknown. It also returns how many smaller pings got no reply. It opens its sockets on the calling goroutine.
 func largestPacket(ctx context.Context, address string, limit int) (largest int, smaller loss) {
 	// A size that is too large only shows by a timeout, so many are tried at once instead of one after the other.
+	// The limit is among them, although it has just failed: that may have been an outage, which has ended since.
 	rough, smaller := largestEchoed(ctx, address, leastSize, limit, sizeStep)
 	if rough == 0 || smaller.isHeavy() {
 		return 0, smaller
+	}
+	if rough == limit {
+		return limit, smaller
 	}
 	exact, _ := largestEchoed(ctx, address, rough+1, min(rough+sizeStep, limit), 1)
 	return max(rough, exact), smaller
 }
 
-// largestEchoed sends a ping of each size from first to below limit, and returns the largest that is answered, or 0.
-func largestEchoed(ctx context.Context, address string, first, limit, step int) (largest int, smaller loss) {
+// largestEchoed sends pings of the sizes from first to last, and returns the largest that is answered, or 0.
+func largestEchoed(ctx context.Context, address string, first, last, step int) (largest int, smaller loss) {
 	v := volley{timeout: sizeTimeout}
-	for size := first; size < limit; size += step {
+	for size := first; size < last; size += step {
 		v.sizes = append(v.sizes, size)
 	}
+	v.sizes = append(v.sizes, last)
 	answered, _ := v.send(ctx, address)
 	if answered.last() < 0 {
 		return 0, loss{}

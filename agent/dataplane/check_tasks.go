@@ -61,14 +61,21 @@ func probe(ctx context.Context, p endpoints.Probe) probed {
 }
 
 // measureLargest finds the size of the frames that reach one of the nodes that only small ones have reached. It runs in
-// the task's namespace. Each measurement takes most of a second, so there is only one.
+// the task's namespace. A path that is too narrow takes most of a second to measure, so it ends at the first one.
 func (r *probed) measureLargest(ctx context.Context) {
 	for _, node := range slices.Sorted(maps.Keys(r.missedByLarge)) {
-		if r.missedBySmall[node] == nil {
-			r.largest, r.loss = largestPacket(ctx, r.missedByLarge[node][0], int(r.Network.Mtu))
-			r.largestTo = node
-			return
+		if r.missedBySmall[node] != nil {
+			continue
 		}
+		largest, smaller := largestPacket(ctx, r.missedByLarge[node][0], int(r.Network.Mtu))
+		if largest == int(r.Network.Mtu) {
+			delete(r.missedByLarge, node) // the path was down for the large frames, and has come back
+			continue
+		}
+		r.largest = largest
+		r.loss = smaller
+		r.largestTo = node
+		return
 	}
 }
 

@@ -3,10 +3,13 @@ package dataplane
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
@@ -37,9 +40,9 @@ func newNamespace(t *testing.T) (ns netns.NsHandle, path string) {
 	return ns, fmt.Sprintf("/proc/self/fd/%d", ns)
 }
 
-// The other side is only a kernel, as with a node of any version. Its link drops frames above 1300 bytes in silence,
-// apart from the four that a veth leaves for a VLAN tag.
-func TestFramesBetweenTasks(t *testing.T) {
+// newNarrowPath returns the path of a namespace that reaches 10.1.0.3. That is only a kernel, as with a node of any
+// version. Its link drops frames above 1300 bytes in silence, apart from the four that a veth leaves for a VLAN tag.
+func newNarrowPath(t *testing.T) string {
 	_, here := newNamespace(t)
 	other, there := newNamespace(t)
 	configure := func(path, address string, mtu int) error {
@@ -61,6 +64,11 @@ func TestFramesBetweenTasks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return here
+}
+
+func TestFramesBetweenTasks(t *testing.T) {
+	here := newNarrowPath(t)
 	for name, c := range map[string]struct {
 		mtu     int32
 		targets []string
@@ -82,6 +90,27 @@ func TestFramesBetweenTasks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An outage that ends or begins between the large and the small pings of a check says nothing about the MTU.
+func TestAnOutageIsNotBlamedOnTheMTU(t *testing.T) {
+	here := newNarrowPath(t)
+	targets := map[string][]string{"m": {"10.1.0.3"}}
+	ended := probed{
+		Probe:         endpoints.Probe{Network: &api.EndpointNetwork{Id: "s/a", Mtu: 1300}, Targets: targets},
+		missedByLarge: maps.Clone(targets),
+	}
+	var begun, narrow error
+	err := sockets.InNamespace(here, func() error {
+		ended.measureLargest(t.Context())
+		begun = checkSize(t.Context(), &api.EndpointNode{MeshAddress: "10.1.0.4"}, 1300)
+		narrow = checkSize(t.Context(), &api.EndpointNode{MeshAddress: "10.1.0.3"}, 1370)
+		return nil
+	})
+	require.NoError(t, err)
+	assert.Contains(t, describe([]probed{ended}), "frames reach its tasks")
+	assert.ErrorContains(t, begun, "stopped answering during the check")
+	assert.ErrorContains(t, narrow, "packets of 1370 bytes don't")
 }
 
 func describe(results []probed) (text string) {
