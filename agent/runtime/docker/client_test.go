@@ -120,7 +120,7 @@ func TestEndedCallHasNoURL(t *testing.T) {
 		_, err := r.Thaw(late, "a")
 		require.EqualError(t, err, `cannot thaw task "a": timed out waiting for Docker`)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.Regexp(t, ownTimeout, err)
+		require.Regexp(t, ownTimeout.Compiled(), err)
 
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
