@@ -30,8 +30,7 @@ func (p *Plane) checkMesh(ctx context.Context, peer *api.EndpointNode, found rep
 		}
 		return
 	}
-	small := volley{sizes: slices.Repeat([]int{smallestPacket}, smallPings), timeout: checkTimeout}
-	answered, took := small.send(ctx, peer.MeshAddress)
+	answered, took := sendSmallPings(ctx, peer)
 	if answered.last() < 0 {
 		found(peer.Name, api.CheckMesh, silence{"no answer through the mesh from " + peer.MeshAddress,
 			maybeFirewall + fmt.Sprintf("%s (%s)", path.MeshHint, p.handshake(peer.MeshKey))}, "")
@@ -75,18 +74,19 @@ func checkSize(ctx context.Context, peer *api.EndpointNode, size int) error {
 	if largest == size {
 		return nil // the mesh was down for a moment
 	}
-	if largest == 0 && !answersSmallPings(ctx, peer) {
-		return silence{"the mesh stopped answering during the check", "run `orch network check` again"}
+	if largest == 0 { // either the path is very narrow, or an outage has begun since the small pings
+		if answered, _ := sendSmallPings(ctx, peer); answered.last() < 0 {
+			return silence{"the mesh stopped answering during the check", "run `orch network check` again"}
+		}
 	}
 	seen := fmt.Sprintf("small packets arrive, packets of %d bytes don't", size)
 	return partialLoss{seen, mtuAdvice(largest, meshOverhead)}
 }
 
-// answersSmallPings reports whether any small ping gets a reply through the mesh.
-func answersSmallPings(ctx context.Context, peer *api.EndpointNode) bool {
+// sendSmallPings pings a node through the mesh with packets that fit any path. It returns the same as volley.send.
+func sendSmallPings(ctx context.Context, peer *api.EndpointNode) (answered echoes, took time.Duration) {
 	small := volley{sizes: slices.Repeat([]int{smallestPacket}, smallPings), timeout: checkTimeout}
-	answered, _ := small.send(ctx, peer.MeshAddress)
-	return answered.last() >= 0
+	return small.send(ctx, peer.MeshAddress)
 }
 
 const noHandshake = "no handshake yet"

@@ -38,8 +38,9 @@ const waiting = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT |
 
 // Connections returns those from the calling thread's network namespace to containers.
 func Connections(virtuals []*api.Virtual) (all []Connection, err error) {
+	// Listing sockets is slow even if there are none, because the kernel searches one table for all namespaces.
 	if hasNeverConnected() {
-		return nil, nil // to list no sockets, the kernel would still walk through those of all namespaces
+		return nil, nil
 	}
 	sockets, err := socketsTo(virtuals)
 	if errors.Is(err, unix.ENOENT) {

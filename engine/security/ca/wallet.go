@@ -83,11 +83,11 @@ func (w *Wallet) holds(c Credentials) bool {
 	if w.pair == nil {
 		return false // nothing was stored yet
 	}
-	return c.Key == w.creds.Key &&
-		bytes.Equal(c.Certificate, w.creds.Certificate) &&
-		slices.EqualFunc(c.Roots, w.creds.Roots, bytes.Equal) &&
-		slices.EqualFunc(c.Bridges, w.creds.Bridges, bytes.Equal) &&
-		slices.Equal(c.Engines, w.creds.Engines)
+	held := w.creds
+	hasSameIdentity := c.Key == held.Key && bytes.Equal(c.Certificate, held.Certificate)
+	hasSameAuthorities := slices.EqualFunc(c.Roots, held.Roots, bytes.Equal) &&
+		slices.EqualFunc(c.Bridges, held.Bridges, bytes.Equal)
+	return hasSameIdentity && hasSameAuthorities && slices.Equal(c.Engines, held.Engines)
 }
 
 // Credentials returns the current credentials.
