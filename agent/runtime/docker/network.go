@@ -149,7 +149,7 @@ func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNe
 		opts.Options["com.docker.network.driver.mtu"] = strconv.Itoa(int(n.Mtu))
 	}
 	name := "orch_" + stack + "_" + n.Spec.Name
-	_, err := r.docker().NetworkCreate(ctx, name, opts)
+	err := r.createOnlyNetwork(ctx, name, opts)
 	if cerrdefs.IsConflict(err) {
 		// Either Docker has just completed a call that was canceled, or someone else's network has the name.
 		other, inspectErr := r.docker().NetworkInspect(ctx, name, network.InspectOptions{})
@@ -160,12 +160,36 @@ func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNe
 			return "", task.OfHost(errors.New("its creation for an earlier task was still in progress"))
 		}
 		name = r.uniqueName(name)
-		_, err = r.docker().NetworkCreate(ctx, name, opts)
+		err = r.createOnlyNetwork(ctx, name, opts)
 	}
 	if err != nil {
 		return "", networkError(r.plain(err))
 	}
 	return name, nil
+}
+
+// createOnlyNetwork creates a network, or returns a conflict if another one has its name. Before version 25, Docker
+// lets two calls at the same time create the same name, and then starts no container on either network. Of two such
+// callers, at least the later one sees both networks here, and gives way.
+func (r *Runtime) createOnlyNetwork(ctx context.Context, name string, opts network.CreateOptions) error {
+	created, err := r.docker().NetworkCreate(ctx, name, opts)
+	if err != nil {
+		return err
+	}
+	// The filter also matches longer names.
+	byName := filters.NewArgs(filters.Arg("name", name))
+	similar, err := r.docker().NetworkList(ctx, network.ListOptions{Filters: byName})
+	if err != nil {
+		return err
+	}
+	isNamesake := func(other network.Summary) bool { return other.Name == name && other.ID != created.ID }
+	if !slices.ContainsFunc(similar, isNamesake) {
+		return nil
+	}
+	if err := r.docker().NetworkRemove(ctx, created.ID); err != nil {
+		return err
+	}
+	return cerrdefs.ErrConflict.WithMessage("another network named " + name + " was created at the same time")
 }
 
 // missingChain matches what iptables says when Docker adds a rule to one of its chains that no longer exists.
