@@ -16,6 +16,7 @@ import (
 
 	"github.com/kevinburke/ssh_config"
 
+	"orch/internal/lazyregexp"
 	"orch/internal/shellwords"
 )
 
@@ -68,7 +69,7 @@ func readConfiguration(file string) (*configuration, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read ssh's configuration: %w", err)
 		}
-		parsed, err := ssh_config.DecodeBytes(text)
+		parsed, err := ssh_config.DecodeBytes(hideNumberSigns(text))
 		if err != nil {
 			c.parseFailure = fmt.Sprintf("Go's client can't read %s: %v", path, err)
 			continue
@@ -76,6 +77,20 @@ func readConfiguration(file string) (*configuration, error) {
 		c.files = append(c.files, parsed)
 	}
 	return c, nil
+}
+
+// hiddenNumberSign stands for a # while the parser has the text. No value can contain this character.
+const hiddenNumberSign = "\x00"
+
+var word = lazyregexp.New(`\S+`)
+
+// hideNumberSigns replaces each # inside a word, as in the name of a file. For ssh, only a # at the start of a word
+// begins a comment, but the parser cuts a line at any. The parser reads included files by itself, so it still cuts
+// their lines.
+func hideNumberSigns(text []byte) []byte {
+	return []byte(word.ReplaceAllStringFunc(string(text), func(w string) string {
+		return w[:1] + strings.ReplaceAll(w[1:], "#", hiddenNumberSign)
+	}))
 }
 
 // get returns the value of a key, or "".
@@ -91,7 +106,9 @@ func (c *configuration) all(alias, key string) []string {
 	var all []string
 	for _, f := range c.files {
 		values, _ := f.GetAll(alias, key) // it only fails for a kind of node that its parser never creates
-		all = append(all, values...)
+		for _, value := range values {
+			all = append(all, strings.ReplaceAll(value, hiddenNumberSign, "#"))
+		}
 	}
 	return all
 }

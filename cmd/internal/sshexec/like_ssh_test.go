@@ -115,3 +115,14 @@ func TestLoginThatRunsNoCommand(t *testing.T) {
 		require.ErrorContains(t, errors.Join(err, tr.Close()), "Please login as ubuntu.")
 	}
 }
+
+// ssh only takes a # for the start of a comment if it begins a word: see argv_split in OpenSSH's misc.c.
+func TestNumberSignInAValue(t *testing.T) {
+	file := write(t, 0o600, t.TempDir()+"/config",
+		"## Work\nUser me # not root\nUserKnownHostsFile /team#2/known #shared\nGlobalKnownHostsFile none")
+	c, err := readConfiguration(file)
+	require.NoError(t, err)
+	far := c.lookup("", "far", 0)
+	require.Equal(t, "me", far.user)
+	require.Equal(t, []string{"/team#2/known"}, far.known)
+}
