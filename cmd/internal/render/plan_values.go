@@ -2,6 +2,7 @@ package render
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -35,7 +36,32 @@ func readable(kind string, f *api.FieldChange) *api.FieldChange {
 	if strings.HasPrefix(path, "task.mounts") { // as in the names of volumes
 		from, to = spec.Shown(from), spec.Shown(to)
 	}
+	// An edited script is shown whole, because its summary could hide the edit.
+	if from == "" || to == "" {
+		from, to = summarizeScripts(from), summarizeScripts(to)
+	}
 	return &api.FieldChange{Path: path, Old: jsonText(from, field), New: jsonText(to, field), Origin: f.Origin}
+}
+
+// jsonString matches a string in JSON, with its quotes.
+var jsonString = lazyregexp.New(`"(?:[^"\\]|\\.)*"`)
+
+// maxShownLines is the length up to which a string counts as a value rather than a script.
+const maxShownLines = 5
+
+// summarizeScripts replaces each string of many lines in a JSON text by the number of its lines.
+func summarizeScripts(text string) string {
+	return jsonString.ReplaceAllStringFunc(text, func(quoted string) string {
+		var value string
+		if err := json.Unmarshal([]byte(quoted), &value); err != nil {
+			return quoted
+		}
+		lines := strings.Count(strings.TrimSpace(value), "\n") + 1
+		if lines <= maxShownLines {
+			return quoted
+		}
+		return fmt.Sprintf(`"… %d lines …"`, lines)
+	})
 }
 
 // fieldAt returns the field at a path in an object of some kind, or nil if only a newer engine knows it.

@@ -51,3 +51,14 @@ func TestChangesOfCountsAndJobs(t *testing.T) {
 ~ job c (the next run has the new version)
 `, out.String())
 }
+
+func TestPlansOnlyShowScriptsThatAreEdited(t *testing.T) {
+	const script = `["sh","-c","set -eu\na \"$1\"\nb\nc\nd\ne\n","SELECT 1"]`
+	shown := func(from, to string) *api.FieldChange {
+		field := &api.FieldChange{Path: "task.command", Old: from, New: to}
+		return ChangedFields(&api.Change{Kind: api.KindService, Fields: []*api.FieldChange{field}})[0]
+	}
+	assert.Equal(t, `["sh", "-c", "… 6 lines …", "SELECT 1"]`, shown("", script).New)
+	assert.Equal(t, `["sh", "-c", "… 6 lines …", "SELECT 1"]`, shown(script, "").Old)
+	assert.Contains(t, shown(script, strings.Replace(script, "set -eu", "set -x", 1)).New, `set -x\na`)
+}
