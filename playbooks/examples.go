@@ -14,6 +14,7 @@ var examples embed.FS
 type Example struct {
 	Name    string
 	Summary string // the first line of the playbook's docstring
+	Flags   string // what the first command in that docstring sets, such as "--set domain=blog.example.com"
 	Files   []File // the playbook, its test, then the others
 }
 
@@ -48,5 +49,14 @@ func example(playbook string, others ...string) Example {
 	}
 	first, _, _ := strings.Cut(e.Files[0].Text, "\n")
 	e.Summary = strings.Trim(first, `"`)
+	e.Flags = flagsOfFirstCommand(e.Files[0])
 	return e
+}
+
+// flagsOfFirstCommand returns the flags of the first command in a playbook's text that deploys it, or "".
+func flagsOfFirstCommand(playbook File) string {
+	_, rest, _ := strings.Cut(playbook.Text, "orch deploy "+playbook.Name)
+	line, _, _ := strings.Cut(rest, "\n")
+	flags, _, _ := strings.Cut(line, "#")
+	return strings.TrimSpace(flags)
 }

@@ -61,7 +61,12 @@ func writeExample(cmd *cobra.Command, name, dir string) error {
 	}
 	playbook := shellwords.Quote(filepath.Join(dir, e.Files[0].Name))
 	test := shellwords.Quote(filepath.Join(dir, e.Files[1].Name))
-	fmt.Fprintf(out, "\nRead the playbook, then test and deploy it:\n  orch test %s\n  orch run %s\n", test, playbook)
+	advice, arguments := "Read the playbook, then test and deploy it", playbook
+	if e.Flags != "" {
+		advice += " with your own values"
+		arguments += " " + e.Flags
+	}
+	fmt.Fprintf(out, "\n%s:\n  orch test %s\n  orch run %s\n", advice, test, arguments)
 	return nil
 }
 
