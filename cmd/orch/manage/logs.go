@@ -16,12 +16,15 @@ order, so a crash can still be read after the restart. For a job, it is the
 output of the latest run. A service's output includes its sidecars; name one
 instead of the service to see it alone.
 
+What a task wrote to stderr is printed to stderr, as with "docker logs". Many
+programs log there, so add 2>&1 to save or search all of it.
+
 Nodes keep the output of ended tasks for up to 7 days, so this includes failed
 canaries and services that are asleep. See "orch cluster log-archive".
 
 With --access, print the requests to the routes of a stack or a service, from
 all nodes. Only routes with access_log = True log requests.`,
-		Example: "  orch logs -f shop\n  orch logs shop/web --tail 20\n" +
+		Example: "  orch logs -f shop\n  orch logs shop/web --tail 20\n  orch logs shop > shop.log 2>&1\n" +
 			"  orch logs shop/web.1\n  orch logs 'shop/web.1#3'\n  orch logs --access -f shop",
 		Args: cli.Exactly("a stack, a service, a slot or a task"),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.Print(cmd, args[0]) },
