@@ -163,7 +163,7 @@
   run: [FirstChange]
   time: 5m
   note: It builds earlier releases from Git's history.
-  paths: [playbooks/compose, engine/clusterapi/draft, agent/runtime/projectfolder, cmd/e2e/hosts/upgrade_change_test.go]
+  paths: [playbooks/compose, engine/clusterapi/draft, agent/runtime/projectfolder, cmd/e2e/hosts/upgrade_c*, cmd/e2e/hosts/testdata/checkouts.txtar]
 
 - target: test-hosts
   run: [LogArchive]
