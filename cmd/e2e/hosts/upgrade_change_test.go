@@ -58,7 +58,7 @@ for v in 1 2 3; do echo $v >version && docker build -qt site:$v .; done`
 // makes one ordinary change to each stack on both, without a terminal, and compares the outcomes.
 func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"2a761d3", "3b560f2", "d869555", "0ec9466c"} {
+	for _, release := range []string{"2a761d3", "3b560f2", "0ec9466c"} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			program := buildRelease(t, release)

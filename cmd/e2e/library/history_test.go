@@ -56,7 +56,7 @@ const archiveAnUpdate = `create_server
 func TestReplayAndUndelete(t *testing.T) {
 	for release, afterUndelete := range map[string]string{
 		"current": "1:closed 2:closed 3:open",
-		"d869555": "1:closed 2:closed,replaced 3:open",
+		"0ec9466c": "1:closed 2:closed,replaced 3:open",
 	} {
 		t.Run(release, func(t *testing.T) {
 			s := newHistorySandbox(t)
@@ -113,7 +113,7 @@ func TestOnlyDataWithAllCommitsIsTakenForAnUndelete(t *testing.T) {
 func TestReplayAcrossAFailover(t *testing.T) {
 	testneed.Programs(t, "python3")
 	s := newHistorySandbox(t)
-	s.installRelease("d869555")
+	s.installRelease("0ec9466c")
 	s.must(`create_server "recovery_target = ''" "recovery_target_xid = ''" "synchronous_standby_names = 'member2'" \
 			"synchronous_commit = local" "hba_file = '$PGDATA/pg_hba.conf'"
 		archive_as 1 'query "CREATE TABLE t AS SELECT 1 n"; now >target'
