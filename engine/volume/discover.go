@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -149,12 +150,11 @@ func (e *edit) isSuperseded(node *api.Node, found *api.HostVolume, live []*api.V
 	if found.Unowned {
 		return false // it isn't one of the cluster's generations
 	}
-	isGlobal := func(slot string) bool { return isGlobalSlot(e.view, slot) }
 	hasNewer := false
 	for _, c := range live {
 		// A global service has a copy on each node, even if it shares one. That says nothing about other nodes. Its
 		// slots go by the node's name, which a host can keep when it joins again under a new id.
-		isOfGlobal := c.PerNode || slices.ContainsFunc(c.Slots, isGlobal)
+		isOfGlobal := c.PerNode || e.isSharedWithGlobal(c)
 		if isOfGlobal && c.NodeName != node.Name {
 			continue
 		}
@@ -164,6 +164,22 @@ func (e *edit) isSuperseded(node *api.Node, found *api.HostVolume, live []*api.V
 		hasNewer = true
 	}
 	return hasNewer
+}
+
+// isSharedWithGlobal reports whether a row lists the slot of a global service that mounts its volume. A row goes on
+// listing a slot whose service has dropped the mount. VolumeUsers is too strict here: the service needs its copies on
+// other nodes even if this slot is being removed.
+func (e *edit) isSharedWithGlobal(row *api.Volume) bool {
+	for _, slot := range row.Slots {
+		if !isGlobalSlot(e.view, slot) {
+			continue
+		}
+		name := e.view.Service(e.view.Slot(slot).ServiceId).Spec.Name
+		if spec.Find(e.view.Mounters(row), name) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // hasForgottenGeneration reports whether a found copy has a generation that the cluster has given out and forgotten, as

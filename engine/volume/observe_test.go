@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/simulate/simtest"
 	"orch/engine/volume"
 )
 
@@ -100,6 +102,32 @@ func TestFoundCopies(t *testing.T) {
 	require.Nil(t, r.view().TrashedVolumes()[0].Trash.Until, "nobody has said that it may be deleted")
 	r.report("c")
 	r.has("data@1 a ok", "data@0 b trash")
+}
+
+// A row goes on listing the slot of a global service that has dropped its mount.
+func TestAnOlderCopyIsOnlyLeftToAGlobalServiceThatMountsIt(t *testing.T) {
+	for want, mounts := range map[string][]string{"data@0 b ok": {"data"}, "data@0 b trash": nil} {
+		t.Run(want, func(t *testing.T) {
+			r := newRig(t, "a")
+			r.Strategy = simtest.Rolling{}
+			global := func(mounts ...string) *api.ServiceSpec {
+				s := service("log", 0, mounts...)
+				s.Mode = api.ModeGlobal
+				return s
+			}
+			r.run(service("db", 1, "data"))
+			r.run(service("db", 1, "data"), global("data"))
+			r.run(service("db", 1, "data"), global(mounts...))
+			imported := proto.CloneOf(r.view().CopyOn(data, "a"))
+			require.Equal(t, []string{"app/db.1", "app/log.a"}, imported.Slots)
+			imported.Generation = 1
+			r.commit(volume.Command(&api.ChangeVolumes{Put: []*api.Volume{imported}}))
+
+			r.join("b")
+			r.report("b", held(0, "older"))
+			r.has("data@1 a ok", want)
+		})
+	}
 }
 
 func TestAFoundCopyOfARemovedStackIsDiscardedAsDeclared(t *testing.T) {
