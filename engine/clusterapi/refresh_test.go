@@ -122,6 +122,39 @@ func TestADeploymentKeepsTheImagesAfterTheRollbackOfARefresh(t *testing.T) {
 	require.Contains(t, r.Reverts[0], "web=3")
 }
 
+// A restart may give a service another digest, so the deployment that was rolled back doesn't return exactly.
+func TestARestartDoesNotHideThatADeploymentRevertsARollback(t *testing.T) {
+	for name, prepare := range map[string]func(*refreshDesk, *api.TaskSpec){
+		"the digest stays":          func(*refreshDesk, *api.TaskSpec) {},
+		"the tag is always pulled":  func(_ *refreshDesk, task *api.TaskSpec) { task.Pull = api.PullAlways },
+		"the tag wasn't resolvable": func(d *refreshDesk, task *api.TaskSpec) { delete(d.tags, task.Image) },
+	} {
+		for _, restarted := range []string{"web", "db"} {
+			t.Run(name+" for "+restarted, func(t *testing.T) {
+				d := newRefreshDesk(t)
+				task := spec.Find(d.playbook.Services, restarted).Task
+				prepare(d, task)
+				d.redeploy()
+				spec.Find(d.playbook.Services, "web").Task.Env = map[string]string{"BAD": "1"}
+				d.redeploy()
+				rollback := &api.RollbackStackRequest{Stack: "s"}
+				require.NoError(t, errorOf(d.RollbackStack(t.Context(), connect.NewRequest(rollback))))
+				d.settle()
+
+				d.push(task.Image, 2)
+				restart := &api.RestartServiceRequest{Service: "s/" + restarted}
+				require.NoError(t, errorOf(d.RestartService(t.Context(), connect.NewRequest(restart))))
+				d.settle()
+
+				r := d.redeploy()
+				require.True(t, r.Unconfirmed)
+				require.Len(t, r.Reverts, 1)
+				require.Contains(t, r.Reverts[0], "(release 3 ")
+			})
+		}
+	}
+}
+
 func TestAnImageThatWasRolledBackIsRemembered(t *testing.T) {
 	d := newRefreshDesk(t)
 	d.redeploy()

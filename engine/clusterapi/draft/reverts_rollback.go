@@ -55,12 +55,7 @@ func (d *Draft) repeats(v state.View, deployment *api.Release) bool {
 	if d.contentHash(v) == contentHash(v, currentRelease(v, v.Stack(deployment.Stack))) {
 		return false // the stack has this content already
 	}
-	isKept := map[string]bool{} // by program
-	for _, use := range d.keptImages {
-		for _, program := range use.programs {
-			isKept[program.Name] = true
-		}
-	}
+	isKept := d.programsThatKeepImages(v)
 	next := spec.Programs(d.Release.Spec).Services
 	refreshed := proto.CloneOf(deployment)
 	for _, program := range spec.Programs(refreshed.Spec).Services {
@@ -70,4 +65,25 @@ func (d *Draft) repeats(v state.View, deployment *api.Release) bool {
 		}
 	}
 	return d.contentHash(v) == contentHash(v, refreshed)
+}
+
+// programsThatKeepImages returns the names of the programs for whose tag the draft has the image that the stack runs.
+func (d *Draft) programsThatKeepImages(v state.View) map[string]bool {
+	isKept := map[string]bool{}
+	for _, use := range d.keptImages {
+		for _, program := range use.programs {
+			isKept[program.Name] = true
+		}
+	}
+	// A tag with pull = "always" is looked up each time. If a restart has already installed its newer image, that
+	// image is no sign of a corrected playbook.
+	running := spec.Programs(Running(v, d.Release.Stack)).GetServices()
+	for _, program := range spec.Programs(d.Release.Spec).Services {
+		image := program.Task.GetImage()
+		wasLookedUp := slices.ContainsFunc(d.Images, func(i *api.ResolvedImage) bool { return i.Resolved == image })
+		if wasLookedUp && spec.Find(running, program.Name).GetTask().GetImage() == image {
+			isKept[program.Name] = true
+		}
+	}
+	return isKept
 }
