@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -88,6 +89,38 @@ func TestVolumesOfImagesFollowTheirReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.keeps("/data")
+}
+
+func TestADeploymentWarnsThatBackupsLeaveOutAVolumeOfTheImage(t *testing.T) {
+	files := &api.BackupSpec{
+		Target: "offsite", Service: "db", Every: durationpb.New(time.Hour), Consistency: api.ConsistencyLive,
+		MaxPause: durationpb.New(time.Minute), Timeout: durationpb.New(time.Hour), Keep: &api.BackupKeep{Daily: 5},
+	}
+	for name, c := range map[string]struct {
+		target string
+		backup *api.BackupSpec
+		warns  bool
+	}{
+		"inside the mount": {"/data", files, true},
+		"at the mount":     {"/data/db", files, false},
+		"beside the mount": {"/data/d", files, false},
+		"without a backup": {"/data", nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t)
+			require.NoError(t, d.world.AddTarget("offsite", time.Hour))
+			d.publish("db:1", "/data/db")
+			d.declare(api.PullMissing, "db:1")
+			d.stack.Volumes = []*api.VolumeSpec{{Name: "data", Backup: proto.CloneOf(c.backup)}}
+			task := d.stack.Services[0].Task
+			task.KeepImageVolumes = true
+			task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "data", Target: c.target}}
+
+			warnings := strings.Join(d.apply(&api.ApplyRequest{}).Warnings, "\n")
+			want := `the backups of volume "data" leave out what db writes to /data/db`
+			require.Equal(t, c.warns, strings.Contains(warnings, want), warnings)
+		})
+	}
 }
 
 func TestLookingUpImages(t *testing.T) {

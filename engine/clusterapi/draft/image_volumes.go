@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -53,6 +54,7 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 		}
 		d.noteImageVolumes(svc, oldTask)
 		d.warnIfImageVolumeBlocksRefresh(svc)
+		d.warnIfBackupsMissImageVolumes(svc)
 		if err := checkNotShared(svc, byProgram); err != nil {
 			return err
 		}
@@ -165,6 +167,30 @@ func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on "+
 			"their nodes, and stop before they are replaced. If that data may be lost, %s.",
 			svc.Name, prose.List(kept), spec.ImageVolumesOptOut(svc))
+	}
+}
+
+// warnIfBackupsMissImageVolumes warns of a kept path inside a volume whose files are backed up, such as /data/db in a
+// volume at /data. Those backups succeed as long as the volume has any other file.
+func (d *Draft) warnIfBackupsMissImageVolumes(svc *api.ServiceSpec) {
+	if !d.isFromPlaybook() {
+		return // only a playbook can change the mount
+	}
+	for _, m := range svc.Task.Mounts {
+		backup := spec.DeclaredVolume(d.Release.Spec, m.Source).GetBackup()
+		if m.Type != api.MountVolume || backup == nil {
+			continue
+		}
+		if backup.Consistency == api.ConsistencyDump {
+			continue // a dump doesn't come from the volume's files
+		}
+		for _, kept := range spec.ImageVolumePaths(svc.Task) {
+			if strings.HasPrefix(kept, path.Clean(m.Target)+"/") {
+				d.warnf("warning: the backups of volume %q leave out what %s writes to %s, because its image has a "+
+					"VOLUME there: save that data and mount a volume with a backup at exactly that path, or mount a "+
+					"tmpfs there if the data may be lost.", spec.Shown(m.Source), svc.Name, kept)
+			}
+		}
 	}
 }
 
