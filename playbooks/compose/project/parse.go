@@ -2,6 +2,7 @@ package project
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -22,6 +23,9 @@ func parseFile(name string, text []byte) (*yaml.Node, error) {
 		}
 		if alias := unknownAlias(text, err); alias != nil {
 			return nil, textError(name, alias)
+		}
+		if quote := unclosedQuote(text, err); quote != nil {
+			return nil, textError(name, quote)
 		}
 		return nil, syntaxError(name, err)
 	}
@@ -62,6 +66,45 @@ func unknownAlias(text []byte, err error) *textfile.Error {
 	return nil
 }
 
+// The parser only has this error inside a quoted value (yaml_parser_scan_flow_scalar in its scannerc.go).
+const endInQuotes = "found unexpected end of stream"
+
+const unclosedQuoteAdvice = "a quoted value is never closed; add the missing quote"
+
+// maxQuoteTrials limits how often unclosedQuote parses a file.
+const maxQuoteTrials = 20
+
+// openQuote matches a line that ends inside a quoted value, apart from a closing bracket. Its groups are the line up to
+// the quote, and the quoted part.
+var openQuote = lazyregexp.New(`^([^#]*?[\s\[{,])("[^"]*?|'[^']*?)[\]}]?\s*$`)
+
+// unclosedQuote returns the place of a quote that a later one seems to close, or nil. The parser then reports something
+// else, at another line. A value may span lines, so a quote only counts if closing it makes the file valid.
+func unclosedQuote(text []byte, err error) *textfile.Error {
+	if strings.Contains(err.Error(), endInQuotes) {
+		return nil // the parser has the right line
+	}
+	lines := strings.Split(string(text), "\n")
+	trials := 0
+	for i, line := range lines {
+		match := openQuote.FindStringSubmatch(line)
+		if match == nil {
+			continue
+		}
+		trials++
+		if trials > maxQuoteTrials {
+			return nil
+		}
+		before, value := match[1], match[2]
+		closed := slices.Clone(lines)
+		closed[i] = before + value + value[:1] + strings.TrimPrefix(line, before+value)
+		if yaml.Unmarshal([]byte(strings.Join(closed, "\n")), new(yaml.Node)) == nil {
+			return &textfile.Error{Line: i + 1, Col: utf8.RuneCountInString(before) + 1, Text: unclosedQuoteAdvice}
+		}
+	}
+	return nil
+}
+
 // duplicateKey matches compose-go's error for a repeated key. Of two line numbers in a row, the first is only where the
 // document starts.
 var duplicateKey = lazyregexp.New(
@@ -93,9 +136,8 @@ func syntaxError(name string, err error) error {
 		place.Line, _ = strconv.Atoi(m[1])
 		text = m[2]
 	}
-	// The parser only says this inside a quoted value (yaml_parser_scan_flow_scalar in its scannerc.go).
-	if text == "found unexpected end of stream" {
-		text += ": a quoted value is never closed; add the missing quote"
+	if text == endInQuotes {
+		text += ": " + unclosedQuoteAdvice
 	}
 	return &compose.Error{Problems: []compose.Note{{Place: place, Text: text}}}
 }
