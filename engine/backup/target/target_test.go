@@ -230,6 +230,20 @@ func TestChangesThatWouldLoseBackups(t *testing.T) {
 	require.NoError(t, err)
 }
 
+// A deletion doesn't wait for a test, which must then not bring the target back.
+func TestATargetThatIsDeletedDuringItsTestStaysDeleted(t *testing.T) {
+	c, r := newCluster(t), disk()
+	_, err := c.put(r)
+	require.NoError(t, err)
+	tested := c.state.View()
+	change, err := NewChange(tested, c.key, r, "ann")
+	require.NoError(t, err)
+
+	remove := &api.RemoveBackupTarget{Name: "disk"}
+	c.apply(&api.Command{Kind: &api.Command_RemoveBackupTarget{RemoveBackupTarget: remove}})
+	require.ErrorContains(t, change.CheckSince(tested, c.state.View()), "has changed during the test")
+}
+
 func TestThePathOfAnotherCluster(t *testing.T) {
 	c, r := newCluster(t), disk()
 	c.snapshots = map[string][]string{"/old/cluster": {"c1"}}
