@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -87,7 +86,10 @@ func (c *checks) host(s *HostState) {
 	}
 	c.docker(f)
 	c.restic(f)
-	if f.Disk < minDisk {
+	if f.IsDiskUnknown {
+		c.fail("cannot tell how much space is free for "+o.DataDir+", because df fails or hangs",
+			"run df there, and repair or unmount the disk or network mount that it stops at")
+	} else if f.Disk < minDisk {
 		c.fail(fmt.Sprintf("only %d MiB are free for %s", f.Disk>>20, o.DataDir),
 			"free 1 GiB, or choose another disk with --data-dir")
 	}
@@ -207,7 +209,7 @@ func (c *checks) chosenAddress(s *HostState) {
 	if s.Addr == "" {
 		return
 	}
-	current, _, _ := net.SplitHostPort(s.Facts.Status.GetAddress())
+	current := s.Facts.nodeAddress()
 	if current != "" && current != s.Addr {
 		c.warn(fmt.Sprintf("its node has the address %s, which addr=%s doesn't change", current, s.Addr),
 			"as root there: orch cluster advertise "+shellwords.Quote(s.Addr))

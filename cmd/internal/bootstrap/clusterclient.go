@@ -86,6 +86,20 @@ func poll(ctx context.Context, try func() (bool, error)) error {
 	return cmp.Or(failure, err)
 }
 
+// pollUntilNil repeats check until it succeeds. If ctx ends first, it returns the last error of check.
+func pollUntilNil(ctx context.Context, check func() error) error {
+	var last error
+	ended := poll(ctx, func() (bool, error) {
+		err := check()
+		isCutOff := err != nil && ctx.Err() != nil
+		if !isCutOff || last == nil { // an earlier response says more than the timeout
+			last = err
+		}
+		return err == nil, nil
+	})
+	return cmp.Or(last, ended)
+}
+
 // socket connects to the socket of a host's daemon. The connection ends with
 // the SSH connection to the host.
 func (r *run) socket(s *HostState) net.Conn {

@@ -215,16 +215,23 @@ func (h *hostRun) awaitRemoval(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, h.Patience)
 	defer cancel()
+	var probeErr error
 	err := poll(limited, func() (bool, error) {
 		f, err := probe(limited, h.shell, h.Options)
+		if limited.Err() == nil { // a probe that the timeout has cut off says nothing about the host
+			probeErr = err
+		}
 		hasLeft := err == nil && f.clusterID() == "" && !f.isDaemonUp()
 		return hasLeft, nil // a probe that has failed is repeated
 	})
-	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("it has not left the cluster after %s: let it reach an engine, and run this again; "+
-			"`orch bootstrap --reset` with this host alone deletes its data folder instead", h.Patience)
+	if err == nil || ctx.Err() != nil {
+		return err
 	}
-	return err
+	if probeErr != nil {
+		return fmt.Errorf("it is unknown after %s whether it has left the cluster: %w", h.Patience, probeErr)
+	}
+	return fmt.Errorf("it has not left the cluster after %s: let it reach an engine, and run this again; "+
+		"`orch bootstrap --reset` with this host alone deletes its data folder instead", h.Patience)
 }
 
 // prepare creates the node's id and key.

@@ -50,6 +50,7 @@ type Facts struct {
 	DockerInstalled string // engine | podman, whose wrapper is called docker; "": neither
 	Firewall        Firewall
 	Disk            int64 // bytes free where the data will be
+	IsDiskUnknown   bool  // df has failed or timed out
 	Memory          int64 // bytes
 	PortTaken       bool  // a program listens on the engine's port
 	Helpers         []string
@@ -78,6 +79,7 @@ type Facts struct {
 	Paths    map[string]string // by endpoint: whether the host reaches it; see reach
 
 	ClusterName string            // from the data folder
+	Advertise   string            // likewise: the host:port at which other hosts reach its node
 	Restored    *datadir.Restored // likewise; nil: no cluster was restored here
 	Rehearsed   string            // id of the cluster in its datadir.RehearsalFile
 }
@@ -142,7 +144,7 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 
 		Init: v["init"], Cgroup: v["cgroup"], Packages: v["packages"],
 		Docker: v["docker"], DockerError: v["docker_error"], DockerInstalled: v["docker_installed"],
-		Disk: number("disk_kib") << 10, Memory: number("memory_kib") << 10,
+		Disk: number("disk_kib") << 10, IsDiskUnknown: v["disk_kib"] == "", Memory: number("memory_kib") << 10,
 		PortTaken: v["port"] == "taken", Helpers: strings.Fields(v["helpers"]),
 
 		Binary: v["binary"], Unit: v["unit"], Supervisor: v["supervisor"], Version: v["version"],
@@ -172,7 +174,7 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 		_ = json.Unmarshal([]byte(v["rehearsal"]), &rehearsed) // a damaged file counts, too
 		f.Rehearsed = cmp.Or(rehearsed.ClusterID, "unknown")
 	}
-	return f, f.parseFolder(v["membership"], v["restored"])
+	return f, f.parseFolder(v["membership"], v["settings"], v["restored"])
 }
 
 // parseOrchOutput adds what the installed orch has printed for the probe. v has the probe's values by their keys.
@@ -204,13 +206,17 @@ func (f *Facts) parseOrchOutput(v map[string]string) error {
 
 // parseFolder adds what the files of the data folder say. They name the host's cluster even if no orch on it can: it
 // may be missing or locked.
-func (f *Facts) parseFolder(membership, restored string) error {
+func (f *Facts) parseFolder(membership, settings, restored string) error {
 	m := &api.Membership{}
 	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(membership), m) == nil {
 		f.ClusterName = m.ClusterName
 		if f.Identity == nil {
 			f.Identity = &identity{NodeID: m.NodeId, ClusterID: m.ClusterId, Role: m.Role}
 		}
+	}
+	var s datadir.Settings
+	if json.Unmarshal([]byte(settings), &s) == nil {
+		f.Advertise = s.Advertise
 	}
 	if restored == "" {
 		return nil
@@ -263,6 +269,15 @@ func (f *Facts) role() string {
 
 // isMemberOf reports whether the host is a node of a cluster. No host is in the cluster "".
 func (f *Facts) isMemberOf(cluster string) bool { return cluster != "" && f.clusterID() == cluster }
+
+// nodeAddress returns the address, without the port, at which other hosts reach the host's running node, or "".
+func (f *Facts) nodeAddress() string {
+	if f.Status.GetClusterId() == "" {
+		return "" // it may join anew, and then gets the address from its line
+	}
+	host, _, _ := net.SplitHostPort(cmp.Or(f.Status.Address, f.Advertise)) // only an engine's status has one
+	return host
+}
 
 // isDaemonUp reports whether the host was probed, and its daemon has responded.
 func (f *Facts) isDaemonUp() bool { return f != nil && f.Status != nil }

@@ -69,6 +69,27 @@ esac
 	}
 }
 
+func TestProbeOutlastsProgramsThatHang(t *testing.T) {
+	testneed.Programs(t, "timeout")
+	dir := t.TempDir()
+	for _, name := range []string{"df", "docker"} {
+		write(t, 0o755, dir+"/bin/"+name, "#!/bin/sh\nexec sleep 1000\n")
+	}
+	impatient := strings.NewReplacer("limited 10 ", "limited 1 ", "limited 20 ", "limited 1 ",
+		"timeout 10 ", "timeout 1 ").Replace(probeScript)
+	cmd := exec.Command("sh", "-c", impatient, "orch",
+		dir+"/data", dir+"/orch", dir+"/none", dir+"/none", "1", dir+"/none")
+	cmd.Env = append(os.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"))
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := parseFacts(string(out), time.Now())
+	if err != nil || !f.IsDiskUnknown || f.Docker != "" {
+		t.Errorf("%+v, %v", f, err)
+	}
+}
+
 // The probe finds the clusters in users' default data folders, unless they were stopped or are the node's own.
 func TestProbeFindsLeftovers(t *testing.T) {
 	dir := t.TempDir()
@@ -168,7 +189,7 @@ trap '' TERM
 echo "$@" >args
 exec sleep 1000
 `, dir))
-		impatient := strings.Replace(o.supervise(), "sleep 25 ", "sleep 1 ", 1)
+		impatient := strings.Replace(o.supervise(), "nap 25 ", "nap 1 ", 1)
 		file := write(t, 0o755, o.supervisor(), impatient)
 		do := func(what string) error {
 			out, err := exec.Command(s[0], append(s[1:], file, what)...).CombinedOutput()
@@ -197,8 +218,13 @@ exec sleep 1000
 		if err := do("start"); err != nil || do("status") != nil {
 			t.Error("a second start fails")
 		}
+		session, _ := os.ReadFile(dir + "/data/supervisor.pid")
 		if err := do("stop"); err != nil || do("status") == nil {
 			t.Error("it does not stop")
+		}
+		findSleeps := exec.Command("pgrep", "-a", "-s", strings.TrimSpace(string(session)), "sleep")
+		if out, err := findSleeps.Output(); err == nil {
+			t.Errorf("left: %s", out)
 		}
 		if out, err := exec.Command("pgrep", "-f", dir+"/orch").Output(); err == nil {
 			t.Errorf("left: %s", out)

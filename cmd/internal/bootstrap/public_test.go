@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -94,6 +95,23 @@ func TestChosenAddress(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("addr=%s: %q, want %q", c.addr, got, c.want)
+		}
+	}
+}
+
+func TestAChangedAddressOfAWorkerGetsAWarning(t *testing.T) {
+	const probed = "orch-probe-begin\n" + `status={"cluster_id": "c", "role": "agent"}` + "\n" +
+		`settings={"advertise": "10.0.0.1:4747"}` + "\norch-probe-end\n"
+	facts, err := parseFacts(probed, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for addr, want := range map[string]int{"10.0.0.1": 0, "10.0.0.2": 1} {
+		s := &HostState{Host: &Host{Addr: addr}, Facts: facts}
+		checked := &checks{all: []*HostState{s}, current: s}
+		checked.chosenAddress(s)
+		if len(checked.findings) != want {
+			t.Errorf("addr=%s: %v", addr, checked.findings)
 		}
 	}
 }

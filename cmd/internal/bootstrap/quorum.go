@@ -89,16 +89,7 @@ func (r *run) awaitLeader(ctx context.Context, timeout time.Duration) error {
 		_, err := r.cluster(ctx, r.Patience)
 		return err
 	}
-	var last error
-	_ = poll(ctx, func() (bool, error) { // last has the result
-		err := checkLeader(ctx, r.Join)
-		isCutOff := err != nil && ctx.Err() != nil
-		if !isCutOff || last == nil { // an earlier response says more than the timeout
-			last = err
-		}
-		return err == nil, nil
-	})
-	return last
+	return pollUntilNil(ctx, func() error { return checkLeader(ctx, r.Join) })
 }
 
 // checkLeader returns an error unless an engine answers that the cluster has a leader.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -276,6 +277,40 @@ func TestARemovedHostThatStaysGetsAdvice(t *testing.T) {
 	}
 }
 
+func TestTheWaitForARemovedHostNamesAProbeThatFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, _ := world(t, "status=garbage")
+		r, err := newRun(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		host, _, _ := o.Dial(t.Context(), o.Hosts[0].Destination)
+		shell := &sshexec.Shell{Transport: restarting{host.(canned)}}
+		h := &hostRun{run: r, HostState: &HostState{Host: o.Hosts[0], Facts: &Facts{}, shell: shell}}
+		if err := h.awaitRemoval(t.Context()); !strings.Contains(fmt.Sprint(err), "cannot parse orch's status") {
+			t.Error(err)
+		}
+	})
+}
+
+func TestATimeoutDoesNotHideTheReasonOfAWait(t *testing.T) {
+	ctx, timeOut := context.WithCancel(t.Context())
+	defer timeOut()
+	reason := errors.New("engine n2 is down")
+	hasResponded := false
+	err := pollUntilNil(ctx, func() error {
+		if !hasResponded {
+			hasResponded = true
+			return reason
+		}
+		timeOut()
+		return ctx.Err()
+	})
+	if err != reason {
+		t.Error(err)
+	}
+}
+
 // admitting is a cluster that only has Admit, which returns the function's error.
 type admitting struct {
 	Cluster
@@ -377,6 +412,7 @@ func TestCheck(t *testing.T) {
 		"clock":        {func(p pair) { p.f.Skew = time.Minute }, "its clock is 1m0s ahead of the others"},
 		"our clock":    {func(p pair) { p.f.Skew, p.b.Facts.Skew = time.Hour, time.Hour }, ""},
 		"disk":         {func(p pair) { p.f.Disk = 5 << 20 }, "error: only 5 MiB are free for /var/lib/orch"},
+		"df hangs":     {func(p pair) { p.f.Disk, p.f.IsDiskUnknown = 0, true }, "because df fails or hangs"},
 		"memory":       {func(p pair) { p.f.Memory = 99 << 20 }, "warning: it has 99 MiB"},
 		"cgroups":      {func(p pair) { p.f.Cgroup = "none" }, "warning: it has no cgroups"},
 		"boot":         {func(p pair) { p.f.Init = "none" }, "orch-supervise start"},

@@ -152,16 +152,14 @@ func (r *run) waitForEngines(ctx context.Context, c Cluster) (info *api.InfoResp
 	parent := ctx
 	ctx, cancel := context.WithTimeout(ctx, enginesTimeout)
 	defer cancel()
-	var last error
-	err = poll(ctx, func() (bool, error) {
-		info, last = c.Info(ctx)
-		if last == nil {
-			last = checkEngines(info)
+	err = pollUntilNil(ctx, func() (err error) {
+		if info, err = c.Info(ctx); err != nil {
+			return err
 		}
-		return last == nil, nil
+		return checkEngines(info)
 	})
-	if err != nil && parent.Err() == nil {
-		err = last
+	if err != nil && parent.Err() != nil {
+		return nil, parent.Err()
 	}
 	return info, err
 }
@@ -211,15 +209,14 @@ func (r *run) waitForLog(ctx context.Context, s *HostState) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
 	progress := &catchUp{host: s}
-	var last error
-	err := poll(ctx, func() (bool, error) {
-		last = r.checkCaughtUp(ctx, progress)
-		return last == nil, nil
-	})
-	if err != nil && parent.Err() == nil {
-		return fmt.Errorf("it has not caught up after %s: %w", r.Patience, last)
+	err := pollUntilNil(ctx, func() error { return r.checkCaughtUp(ctx, progress) })
+	if err == nil {
+		return nil
 	}
-	return err
+	if parent.Err() != nil {
+		return parent.Err()
+	}
+	return fmt.Errorf("it has not caught up after %s: %w", r.Patience, err)
 }
 
 // catchUp holds what the leader first reported after an engine's restart. Later reports are compared with it.

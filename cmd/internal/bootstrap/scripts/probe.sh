@@ -8,6 +8,8 @@ say() {
 	printf '%s=%s\n' "$1" "$2"
 }
 has() { command -v "$1" >/dev/null 2>&1; }
+# Runs a command that may hang, as on a dead network mount, for at most $1 seconds.
+limited() { if has timeout; then timeout "$@"; else shift && "$@"; fi; }
 sum() { [ -f "$1" ] && sha256sum "$1" 2>/dev/null | cut -d' ' -f1; }
 # Prints /proc/PID/$1 for each process of orch.
 of_orch() { grep -l '^orch' /proc/[0-9]*/comm 2>/dev/null | sed "s|comm\$|$1|"; }
@@ -42,7 +44,7 @@ else say cgroup none; fi
 for m in apt-get dnf yum zypper apk pacman; do has $m && say packages $m && break; done
 
 if has dockerd; then say docker_installed engine; fi
-if docker --version 2>/dev/null | grep -qi podman; then # podman-docker's wrapper, which orch can't use
+if limited 10 docker --version 2>/dev/null | grep -qi podman; then # podman-docker's wrapper, which orch can't use
 	say docker_installed podman
 elif has docker; then
 	if v=$(timeout 10 docker version --format '{{.Server.Version}}' 2>&1); then
@@ -59,7 +61,7 @@ fi
 
 up=$1
 while [ ! -d "$up" ] && [ "$up" != / ] && [ -n "$up" ]; do up=$(dirname "$up"); done
-say disk_kib "$(df -Pk "$up" 2>/dev/null | awk 'NR==2 {print $4}')"
+say disk_kib "$(limited 20 df -Pk "$up" 2>/dev/null | awk 'NR==2 {print $4}')"
 say memory_kib "$(awk '/^MemTotal:/ {print $2}' /proc/meminfo 2>/dev/null)"
 
 hex=$(printf ':%04X' "$5")
@@ -113,6 +115,7 @@ fi
 [ -d "$1" ] && [ -n "$(ls -A "$1" 2>/dev/null)" ] && say data there
 for f in membership.json raft.db ca.key; do [ -e "$1/$f" ] && say state there; done
 say membership "$(cat "$1/membership.json" 2>/dev/null)"
+say settings "$(cat "$1/host.json" 2>/dev/null)"
 say restored "$(cat "$1/restored.json" 2>/dev/null)"
 say rehearsal "$(cat "${1%/}.rehearsal" 2>/dev/null)"
 bin=$2

@@ -29,24 +29,32 @@ rotate() {
 	cp "$LOG" "$LOG.1" && : >"$LOG"
 }
 
+# Sleeps in a subshell. If that is ended, its sleep must not stay behind.
+nap() {
+	trap 'kill -KILL $! 2>/dev/null; wait; exit' TERM
+	sleep "$1" &
+	wait $!
+}
+
 end() {
 	trap - TERM INT
 	if [ -n "$child" ] && kill "$child" 2>/dev/null; then
-		(sleep 25 && kill -KILL "$child") 2>/dev/null & # an orch that hangs must not prevent a restart
+		(nap 25 && kill -KILL "$child") 2>/dev/null & # an orch that hangs must not prevent a restart
 		deadline=$!
 		wait "$child"
 		kill "$deadline" 2>/dev/null
 	fi
-	kill "$watch" 2>/dev/null
+	[ -n "$pausing" ] && kill "$pausing" 2>/dev/null
+	kill "$watch" 2>/dev/null && wait "$watch"
 	rm -f "$PID"
 	exit 0
 }
 
 run() {
 	echo $$ >"$PID"
-	child='' watch=''
+	child='' watch='' pausing=''
 	trap end TERM INT
-	(while sleep 60 & wait $!; do rotate; done) &
+	(while nap 60; do rotate; done) &
 	watch=$!
 	pause=1
 	while :; do
@@ -59,7 +67,9 @@ run() {
 		[ $(($(date +%s) - started)) -gt 60 ] && pause=1
 		echo "$(date): orch ended with exit code $code; restarting it in $pause s" >>"$LOG"
 		sleep $pause &
-		wait $!
+		pausing=$!
+		wait "$pausing"
+		pausing=
 		pause=$((pause * 2))
 		[ $pause -gt 30 ] && pause=30
 	done
