@@ -9,8 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
-	"orch/engine/api/apiconnect"
-	"orch/engine/membership/enginepool"
 	"orch/engine/membership/enroll"
 	"orch/engine/membership/fitness"
 	"orch/engine/security/ca"
@@ -41,9 +39,8 @@ const (
 // announce announces this engine to the leader until ctx ends, and stores the membership that it
 // returns.
 func (m *Member) announce(ctx context.Context) {
-	client := enginepool.New(m.addresses, m.Wallet.Client(ca.ProtoHTTP))
-	defer client.CloseIdleConnections()
-	others := apiconnect.NewNodeServiceClient(client, enginepool.URL, connect.WithGRPC())
+	others := &leaderClient{addresses: m.addresses, config: m.Wallet.Client(ca.ProtoHTTP)}
+	defer others.disconnect()
 	sender := &announcer{member: m, others: others}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -67,7 +64,7 @@ func (m *Member) announce(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			client.CloseIdleConnections() // the next connection uses the current certificate
+			others.disconnect() // the next connection uses the current certificate
 			if text := err.Error(); text != loggedError {
 				m.Logger.Warn("cannot reach the leader", "error", err)
 				loggedError = text
@@ -86,7 +83,7 @@ func (m *Member) announce(ctx context.Context) {
 // announcer sends an engine's announcements.
 type announcer struct {
 	member     *Member
-	others     apiconnect.NodeServiceClient
+	others     *leaderClient
 	clockAhead time.Duration // how far this host's clock was ahead of the leader's at the last response
 }
 
@@ -107,7 +104,7 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 	request := m.announcement()
 	request.ClockAhead = durationpb.New(a.clockAhead)
 	sent := time.Now()
-	r, err := a.others.Announce(ctx, connect.NewRequest(request))
+	r, err := a.others.connectTo(m.OtherLeader()).Announce(ctx, connect.NewRequest(request))
 	if err != nil {
 		return nil, err
 	}
