@@ -118,7 +118,10 @@ func (v *validator) checkAutoscale(s *api.ServiceSpec) {
 // bypassedPort returns a port of the ingress that the service's tasks take for themselves on their nodes, or 0.
 func bypassedPort(s *api.ServiceSpec) uint32 {
 	for _, p := range s.Ports {
-		isOwn := func(h *api.HostPort) bool { return h.Port == p.Publish }
+		isOwn := func(h *api.HostPort) bool {
+			isSameTransport := (h.Protocol == api.ProtocolUDP) == (p.Protocol == api.ProtocolUDP) // all others use TCP
+			return isSameTransport && h.Port == p.Publish
+		}
 		if isBehindIngress(p) && slices.ContainsFunc(s.Task.GetHostPorts(), isOwn) {
 			return p.Publish
 		}

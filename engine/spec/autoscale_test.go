@@ -38,6 +38,7 @@ func stackOfWeb(t *testing.T, fields string) *api.StackSpec {
 
 func TestValidateAutoscale(t *testing.T) {
 	const scales = `autoscale {min: 1 max: 2 policy: "x.star:f" origin: "x.star:3:1"} `
+	const udpOnly = `task {host_ports {port: 80 protocol: "udp"}}`
 	mount := func(kind, source string) string {
 		return fmt.Sprintf(`task {mounts {type: %q source: %q target: "/data"}}`, kind, source)
 	}
@@ -49,6 +50,7 @@ func TestValidateAutoscale(t *testing.T) {
 		scales + mount("bind", "/srv/a"):                                  `its folder "/srv/a" stays on one node`,
 		scales + `at_most_one: true`:                                      "may only sleep",
 		scales + published + `task {host_ports {port: 80}}`:               "listens on the published port 80 itself",
+		scales + published + udpOnly:                                      "",
 		scales + `mode: "global"`:                                         `needs mode "replicated"`,
 		scales + `mode: "job" job {}`:                                     `needs mode "replicated"`,
 		`autoscale {min: -1 max: 1}`:                                      "min is -1, less than 0",
