@@ -33,7 +33,7 @@ func (r *Runtime) tryLogin(ctx context.Context, q *api.RegistryLoginQuery) error
 	if err != nil {
 		return err
 	}
-	rs, err := r.registries(ctx)
+	rs, err := r.registries(ctx, q.Host)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (r *Runtime) tryLogin(ctx context.Context, q *api.RegistryLoginQuery) error
 		wasSent = response.Request.Header.Get("Authorization") != ""
 		return response.Body.Close()
 	})
-	r.registryUnreachable.Store(err != nil && !isRegistryResponse(err))
+	r.recordResponse(q.Host, err)
 	if err == nil && !wasSent {
 		return errors.New("the registry has not asked for a login")
 	}

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -144,6 +145,8 @@ func (r *Runtime) registryDigest(
 	switch {
 	case err == nil:
 		return found, nil
+	case errors.Is(err, errSettingsTimeout): // the registry hasn't been asked, so it isn't to blame
+		return nil, err
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", reference.Domain(image), context.Cause(ctx))
 	case isNotFound(err):

@@ -104,7 +104,7 @@ func (r *Runtime) platforms(ctx context.Context, image reference.Named, login lo
 	if !hasDigest {
 		return nil, fmt.Errorf("the image %q has no digest", image)
 	}
-	rs, err := r.registries(ctx)
+	rs, err := r.registries(ctx, reference.Domain(image))
 	if err != nil {
 		return nil, err
 	}

@@ -25,24 +25,41 @@ var manifestTypes = strings.Join([]string{
 // head returns the digest of an image with a HEAD request, which registries don't count as a pull. Docker's API has
 // no such call, so the agent sends the request itself, with the daemon's settings.
 func (r *Runtime) head(ctx context.Context, image reference.Named, login registry.AuthConfig) (string, error) {
-	rs, err := r.registries(ctx)
+	host := reference.Domain(image)
+	rs, err := r.registries(ctx, host)
 	if err != nil {
 		return "", err
 	}
-	digest, err := rs.head(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login)
-	r.registryUnreachable.Store(err != nil && !isRegistryResponse(err))
+	digest, err := rs.head(ctx, rs.endpoints(ctx, host), image, login)
+	r.recordResponse(host, err)
 	return digest, err
 }
 
-func (r *Runtime) registries(ctx context.Context) (registries, error) {
+// recordResponse records whether the registry at host is reachable, given the result of a request.
+func (r *Runtime) recordResponse(host string, err error) {
+	if err == nil || isRegistryResponse(err) {
+		r.unreachable.Delete(host)
+	} else {
+		r.unreachable.Store(host, true)
+	}
+}
+
+// errSettingsTimeout means that the time of a request to a registry has run out before it could be sent.
+var errSettingsTimeout = errors.New("timed out waiting for the settings of this node's Docker")
+
+// registries returns Docker's settings, for a request to the registry at registryHost.
+func (r *Runtime) registries(ctx context.Context, registryHost string) (registries, error) {
 	if host := r.docker().DaemonHost(); !strings.HasPrefix(host, "unix://") {
 		return registries{}, fmt.Errorf("the daemon at %s may reach other registries than the agent", host)
 	}
 	maxAge := 2 * traitsMaxAge // Facts keeps them fresh
-	if r.registryUnreachable.Load() {
+	if _, isUnreachable := r.unreachable.Load(registryHost); isUnreachable {
 		maxAge = 0 // the operator may just have corrected them
 	}
 	daemon, err := r.traits(ctx, maxAge)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return registries{}, errSettingsTimeout
+	}
 	if err != nil {
 		return registries{}, r.plain(err)
 	}

@@ -40,7 +40,7 @@ func (r *Runtime) describe(ctx context.Context, image reference.Named, q *api.Im
 		return &api.ImageDigest{Problem: err.Error()}
 	}
 	var config ocispec.Image
-	rs, err := r.registries(ctx)
+	rs, err := r.registries(ctx, reference.Domain(image))
 	if err == nil {
 		endpoints := rs.endpoints(ctx, reference.Domain(image))
 		err = rs.try(ctx, endpoints, reference.Path(image), login.auth, func(repo repository) error {

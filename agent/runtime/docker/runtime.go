@@ -62,14 +62,14 @@ type Runtime struct {
 	// minResolveTimeout is only set by tests, whose daemon may be busy with other tests.
 	minResolveTimeout time.Duration
 
-	interrupted         wake.Signal   // see Interrupted
-	cgroups             cgroups       // see Find
-	work                atomic.Uint64 // counts the daemon's progress; see workCall
-	pingTook            atomic.Int64  // the duration of the last ping of Facts
-	processesHidden     atomic.Bool   // a container has run without a process in /proc
-	registryUnreachable atomic.Bool   // the last HEAD request got no response from its registry
+	interrupted     wake.Signal   // see Interrupted
+	cgroups         cgroups       // see Find
+	work            atomic.Uint64 // counts the daemon's progress; see workCall
+	pingTook        atomic.Int64  // the duration of the last ping of Facts
+	processesHidden atomic.Bool   // a container has run without a process in /proc
 
 	guessedFolders sync.Once // logs that findImageFolders has to guess
+	unreachable    sync.Map  // the set of the registries, by host, that haven't responded to their last request
 	described      sync.Map  // VOLUMEs that describe has read from registries, by image
 
 	mu                  sync.Mutex
