@@ -278,6 +278,20 @@ func TestServer(t *testing.T) {
 	}
 }
 
+// A network's gateway only gets its address with the first task, which may wait for long, as for its volume.
+func TestCheckSkipsAGatewayThatDoesNotExistYet(t *testing.T) {
+	file, _ := upstreamFor(t)
+	s := serve(t, file)
+	all := zones()
+	all[1].Gateway = "192.0.2.1" // reserved for documentation, so this machine doesn't have it
+	s.Names(&api.Names{Zones: all})
+	ask(t, "udp", all[0].Gateway, "web.") // waits until the server listens
+	n, err := s.Check(t.Context())
+	if n != 1 || err != nil {
+		t.Errorf("%d addresses answer: %v", n, err)
+	}
+}
+
 // A new task gets a virtual address only once its namespace has the rules for it.
 func TestHeld(t *testing.T) {
 	file, _ := upstreamFor(t)
