@@ -5581,12 +5581,15 @@ type RollbackServiceRequest struct {
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
-	Confirm       bool   `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	Pace          string `protobuf:"bytes,3,opt,name=pace,proto3" json:"pace,omitempty"`                                   // as in Release; empty: policy
-	Secrets       bool   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // as in RollbackStackRequest, for those that the service uses
-	KeepSecrets   bool   `protobuf:"varint,5,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // likewise
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Confirm     bool   `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Pace        string `protobuf:"bytes,3,opt,name=pace,proto3" json:"pace,omitempty"`                                   // as in Release; empty: policy
+	Secrets     bool   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // as in RollbackStackRequest, for those that the service uses
+	KeepSecrets bool   `protobuf:"varint,5,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // likewise
+	// If set, the rollback is refused unless it goes to this release, which a dry run has returned as `repeats`. Engines
+	// before command set 14 ignore it.
+	ExpectedRelease uint64 `protobuf:"varint,6,opt,name=expected_release,json=expectedRelease,proto3" json:"expected_release,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RollbackServiceRequest) Reset() {
@@ -5652,6 +5655,13 @@ func (x *RollbackServiceRequest) GetKeepSecrets() bool {
 		return x.KeepSecrets
 	}
 	return false
+}
+
+func (x *RollbackServiceRequest) GetExpectedRelease() uint64 {
+	if x != nil {
+		return x.ExpectedRelease
+	}
+	return 0
 }
 
 type RemoveServiceRequest struct {
@@ -13100,13 +13110,14 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06values\x18\t \x03(\v2\x15.orch.v1.ValueHistoryR\x06valuesB\a\n" +
 	"\x05_wish\"1\n" +
 	"\x15RestartServiceRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"\x9d\x01\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"\xc8\x01\n" +
 	"\x16RollbackServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x12\n" +
 	"\x04pace\x18\x03 \x01(\tR\x04pace\x12\x18\n" +
 	"\asecrets\x18\x04 \x01(\bR\asecrets\x12!\n" +
-	"\fkeep_secrets\x18\x05 \x01(\bR\vkeepSecrets\"F\n" +
+	"\fkeep_secrets\x18\x05 \x01(\bR\vkeepSecrets\x12)\n" +
+	"\x10expected_release\x18\x06 \x01(\x04R\x0fexpectedRelease\"F\n" +
 	"\x14RemoveServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\\\n" +

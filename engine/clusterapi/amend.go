@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -50,16 +51,23 @@ func (s *Server) RollbackService(
 		return nil, err
 	}
 	d, err := drafts.RollbackService(ctx, r.Msg.Service)
-	if err == nil {
-		err = s.prepareRollback(ctx, d, r.Msg.Pace)
-	}
 	if err != nil {
+		return nil, s.draftError(err)
+	}
+	_, name := spec.SplitServiceID(r.Msg.Service)
+	target := d.Release.Origins[name]
+	// Without this check, two operators who confirm the same rollback would go back by two versions.
+	if expected := r.Msg.ExpectedRelease; expected != 0 && expected != target {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"service %s has changed in the meantime, so a rollback would now go to release %d instead of %d: nothing "+
+				"was rolled back, see `orch stack releases %s`", r.Msg.Service, target, expected, d.Release.Stack))
+	}
+	if err := s.prepareRollback(ctx, d, r.Msg.Pace); err != nil {
 		return nil, s.draftError(err)
 	}
 	out, err := s.previewOrCommit(ctx, d, isDryRun(r.Msg))
 	if err == nil && isDryRun(r.Msg) { // a preview says which release and commit this one service returns to
-		_, name := spec.SplitServiceID(r.Msg.Service)
-		out.Msg.Repeats = d.Release.Origins[name]
+		out.Msg.Repeats = target
 		out.Msg.Source = spec.ServiceSource(out.Msg.Source, name)
 	}
 	return out, err

@@ -69,6 +69,7 @@ func rollBackService(ctx context.Context, c clients.Cluster, f url.Values) (stri
 	if fmt.Sprint(preview.Repeats) != f.Get("release") {
 		return "", errPlanChanged
 	}
-	r, err := clients.Call(ctx, c.RollbackService, &api.RollbackServiceRequest{Service: id})
+	request := &api.RollbackServiceRequest{Service: id, ExpectedRelease: preview.Repeats}
+	r, err := clients.Call(ctx, c.RollbackService, request)
 	return fmt.Sprintf("Rolling %s back to its version in release %d.", id, preview.Repeats), orWarnings(r, err)
 }

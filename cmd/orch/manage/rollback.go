@@ -147,6 +147,7 @@ the service has converged.
 				return err
 			}
 			request.Confirm = false
+			request.ExpectedRelease = preview.Repeats // the target may have changed while the question was open
 			r, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err != nil {
 				return err
