@@ -134,6 +134,33 @@ func TestAPasswordThatStaysGetsANoteWithAWayOut(t *testing.T) {
 	}
 }
 
+func TestANameWithALeadingUnderscoreGetsANote(t *testing.T) {
+	with := func(line, entry string) *compose.Playbook {
+		file := "services:\n  a:\n    image: x\n    " + line
+		return forRun(t, file, nil, compose.Target{}, ".env", entry, "a.env", entry)
+	}
+	for _, line := range []string{
+		`environment: {_APP_KEY: sesame}`, `environment: {_APP_KEY: "${_APP_KEY}"}`, `environment: [_APP_KEY]`,
+		`environment: {OTHER: "${_APP_KEY}"}`, `env_file: a.env`, `env_file: .env`,
+	} {
+		p := with(line, "_APP_KEY=sesame")
+		if notes := notesOf(p); !strings.Contains(notes, "seems to contain") || strings.Contains(notes, "sesame") {
+			t.Errorf("%s has the notes %q", line, notes)
+		}
+		if len(p.Secrets) > 0 {
+			t.Errorf("%s has a secret, which would restart a deployed service", line)
+		}
+	}
+	for _, line := range []string{
+		`environment: {_APP_KEY: "${APP_PASSWORD}"}`, `environment: {_APP_KEY: ""}`, `environment: {_APP_ENV: prod}`,
+	} {
+		p := with(line, "APP_PASSWORD=sesame")
+		if all := string(p.Text) + notesOf(p); strings.Contains(all, "seems to") || strings.Contains(all, "sesame") {
+			t.Errorf("%s:\n%s", line, all)
+		}
+	}
+}
+
 // What an earlier version deployed for blogLine + shopLine.
 func formerStack() *api.StackSpec {
 	s := &api.StackSpec{Name: "shop"}
