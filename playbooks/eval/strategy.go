@@ -116,7 +116,23 @@ func (m *strategyModule) call(
 		}
 		return op, nil
 	}
-	return nil, m.failure(err, run, replay, fn)
+	return nil, withOriginOfParams(m.failure(err, run, replay, fn), q.Rollout.Policy)
+}
+
+// withOriginOfParams adds the place of a policy's params to the errors of a strategy from the library. A wrong value
+// only fails once the strategy uses it, so the error alone points to a file that the user hasn't written.
+func withOriginOfParams(err error, p *api.RolloutPolicy) error {
+	failure, ok := errors.AsType[*Error](err)
+	hasParams := p.GetParamsJson() != "" && p.GetParamsJson() != "{}"
+	if !ok || !hasParams || p.GetOrigin() == "" {
+		return err
+	}
+	for i := range failure.Diagnostics {
+		if d := &failure.Diagnostics[i]; spec.IsLibrary(d.File) {
+			d.Message += "; check the params of rollout() at " + p.Origin // a rollout's reason leaves hints out
+		}
+	}
+	return err
 }
 
 // strategyOf returns a policy's strategy, by default the library's rolling.

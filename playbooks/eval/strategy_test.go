@@ -605,6 +605,16 @@ func TestLibrary(t *testing.T) {
 	})
 }
 
+func TestAWrongParamOfALibraryStrategyNamesThePlaybook(t *testing.T) {
+	f := newFake(2, &api.RolloutPolicy{
+		Strategy: "@orch//rollout.star:blue_green", ParamsJson: `{"standby": "soon"}`, Origin: "shop.star:4:14",
+	})
+	_, err := (&Strategies{}).Next(f.q)
+	if !strings.Contains(fmt.Sprint(err), "check the params of rollout() at shop.star:4:14") {
+		t.Error(err)
+	}
+}
+
 // TestLibraryStops: each op whose failure matters ends the rollout with its reason.
 func TestLibraryStops(t *testing.T) {
 	s := &Strategies{}
