@@ -23,6 +23,7 @@ func TestJoinByToken(t *testing.T) {
 	}
 	f.refused("n2", "is already in cluster \"orch\", as node \"n2\"", "join", "--token", worker, f.address["n1"])
 	f.refused("n2", "is a worker of cluster", "ps")
+	f.refused("n2", "run `orch node drain n2 --stop` on an engine", "down")
 	f.refused("n3", "needs a token: `orch cluster token worker`", "join", f.address["n1"])
 	address := f.host("n3")
 	try := func(words, token string) {

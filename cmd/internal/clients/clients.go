@@ -69,10 +69,7 @@ func ConnectLocal(ctx context.Context) (Cluster, *api.HostStatus, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := WaitForDaemon(ctx, dir, IsSettled)
-	if errors.Is(err, ErrNoCluster) {
-		return nil, nil, whyNoDaemon(dir)
-	}
+	s, err := SettledStatus(ctx, dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -81,6 +78,16 @@ func ConnectLocal(ctx context.Context) (Cluster, *api.HostStatus, error) {
 	}
 	client, _ := SocketClients(dir)
 	return client, s, nil
+}
+
+// SettledStatus returns the status of a data folder's daemon once IsSettled holds. If there is no daemon, the error
+// says whether tasks may still run, and how to start it.
+func SettledStatus(ctx context.Context, dir string) (*api.HostStatus, error) {
+	s, err := WaitForDaemon(ctx, dir, IsSettled)
+	if errors.Is(err, ErrNoCluster) {
+		return nil, whyNoDaemon(dir)
+	}
+	return s, err
 }
 
 // whyNoDaemon returns the error for a data folder that no daemon uses.

@@ -69,7 +69,8 @@ The user must be root or have sudo.
 
 All hosts are checked before any is changed. The command is idempotent: run it
 again to continue after a failure, to repair hosts or to change labels. A host
-that fails doesn't stop the others; it is written to hosts.failed.txt.
+that fails doesn't stop the others; it is written to hosts.failed.txt, which
+stays until you delete it.
 
 --restore brings a cluster back on empty hosts: from a backup target, with its
 images and the data of its volumes, or from a file of ` + "`orch cluster backup`" + `.
@@ -279,7 +280,16 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	if len(r.Failed) > 0 {
 		return cli.Exit(2, "")
 	}
+	f.noteFinishedRetry(cmd, inventory)
 	return nil
+}
+
+// noteFinishedRetry follows a run in which no host has failed. It doesn't delete failedFile, because the same command
+// must succeed if it is repeated.
+func (f *bootstrapFlags) noteFinishedRetry(cmd *cobra.Command, inventory string) {
+	if filepath.Base(inventory) == failedFile && !f.DryRun {
+		fmt.Fprintf(cmd.ErrOrStderr(), "All hosts in %s are done, so you can delete that file.\n", inventory)
+	}
 }
 
 func (f *bootstrapFlags) resetQuestion() string {

@@ -54,3 +54,18 @@ func TestTheRetryOfARefusedResetHasTheMissingFlags(t *testing.T) {
 	require.Equal(t, "bootstrap --reset --data-dir /opt/data hosts.failed.txt",
 		f.retryCommand(cmd, &bootstrap.Result{MissingFlags: "--data-dir /opt/data"}))
 }
+
+func TestOnlyAFinishedRetrySaysThatItsFileCanGo(t *testing.T) {
+	note := func(f *bootstrapFlags, inventory string) string {
+		var out strings.Builder
+		cmd := &cobra.Command{}
+		cmd.SetErr(&out)
+		f.noteFinishedRetry(cmd, inventory)
+		return out.String()
+	}
+	require.Contains(t, note(&bootstrapFlags{}, failedFile), "you can delete that file")
+	require.Empty(t, note(&bootstrapFlags{}, "hosts.txt"))
+	dryRun := &bootstrapFlags{}
+	dryRun.DryRun = true
+	require.Empty(t, note(dryRun, failedFile))
+}

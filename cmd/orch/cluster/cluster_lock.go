@@ -72,7 +72,7 @@ func clusterUnlock() *cobra.Command {
 		Long: `Unlock this host's engine with the cluster's unlock key. Reads the key from the
 terminal or from standard input.`,
 		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
-			s, err := clients.WaitForDaemon(cmd.Context(), dir, clients.IsSettled)
+			s, err := clients.SettledStatus(cmd.Context(), dir)
 			if err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ terminal or from standard input.`,
 			if _, err := clients.Call(cmd.Context(), host.Unlock, &api.UnlockRequest{Key: key}); err != nil {
 				return err
 			}
-			s, err = clients.WaitForDaemon(cmd.Context(), dir, clients.IsSettled)
+			s, err = clients.SettledStatus(cmd.Context(), dir)
 			if err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -147,7 +148,35 @@ you have set here if the host's line has public=.`,
 			if err == nil && r.Node.GetPublicAddress() == nil {
 				return errors.New("the cluster's engines are too old for public addresses: run `orch upgrade` first")
 			}
-			return cli.Report(cmd, err, "Public address of node %s: %s", args[0], address.Text())
+			if err != nil {
+				return err
+			}
+			// The address is stored, so a failure to list the nodes only costs the warning.
+			nodes, _ := clients.Call(cmd.Context(), client.ListNodes, &api.ListNodesRequest{})
+			if doubt := doubtAboutPublicAddress(r.Node, nodes.GetNodes()); doubt != "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s. If that is a mistake, run the command again with "+
+					"another address, or with %q.\n", doubt, api.NoPublicAddress)
+			}
+			return cli.Report(cmd, nil, "Public address of node %s: %s", args[0], address.Text())
 		}),
 	}
+}
+
+// doubtAboutPublicAddress returns why a node's public address is probably a mistake, or "". Such an address isn't
+// refused, because a tunnel may end on the operator's machine, and nodes may share the address of a router.
+func doubtAboutPublicAddress(n *api.Node, all []*api.Node) string {
+	host := n.GetPublicAddress().GetHost()
+	if host == "" {
+		return ""
+	}
+	if net.ParseIP(host).IsLoopback() || strings.EqualFold(host, "localhost") {
+		return fmt.Sprintf("%s is a loopback address, so other machines can't reach node %s there", host, n.Name)
+	}
+	for _, other := range all {
+		hasAddress := other.GetPublicAddress().GetHost() == host || other.GetFacts().GetAddress() == host
+		if other.Id != n.Id && hasAddress {
+			return fmt.Sprintf("%s is also the address of node %s", host, other.Name)
+		}
+	}
+	return ""
 }

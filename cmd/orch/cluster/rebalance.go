@@ -20,7 +20,11 @@ func rebalanceCommand() *cobra.Command {
 		Use: "rebalance [STACK]", Short: "Spread tasks evenly over the nodes", Args: cli.UpTo(1),
 		Long: `Move tasks from full nodes to empty ones, for example after a node has come
 back. Each task is first replaced, then stopped, one task per service at a time.
-Tasks with local volumes don't move. orch never rebalances by itself.`,
+Tasks with local volumes don't move. orch never rebalances by itself.
+
+The command doesn't wait for the moves. A task keeps serving where it is while
+it can't move, as when its network has no free address. That isn't reported as
+a problem: run the command again with --dry-run to see the reason.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request := &api.RebalanceRequest{DryRun: dryRun, Stack: strings.Join(args, "")}

@@ -19,7 +19,10 @@ caught up with the log, before the next one restarts; the first failure ends the
 upgrade. It only starts if every engine is up.
 
 You can return to the old version until the last engine has the new one. After
-that, a binary that is too old for the cluster's data is refused.`,
+that, a binary that is too old for the cluster's data is refused.
+
+An upgrade ignores the roles, labels and addresses in the inventory, including
+public=. To apply those, run ` + "`orch bootstrap`" + `.`,
 		Args: cli.Exactly("an inventory, a file of hosts"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := f.prepare(cmd, args[0])

@@ -24,7 +24,7 @@ func downCommand() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Stop all tasks on this machine and its cluster",
+		Short: "Stop a cluster of only this machine, with all its tasks",
 		Long: `Stop the tasks of all stacks, then the cluster that runs on this machine.
 Releases, secrets and volumes are kept: ` + "`orch run`" + ` starts the cluster again with
 them. If the cluster was killed, it is restarted once to stop the tasks it left
@@ -34,7 +34,9 @@ confirmation on a terminal, unless the cluster was killed.
 The command returns once the containers and networks are removed and the proxy
 has ended. If the tasks don't stop in time, the cluster keeps running.
 
-To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack stop`" + `.`,
+To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack stop`" + `. In a
+cluster of several nodes, the command is refused: ` + "`orch node drain --stop`" + ` stops
+the tasks of one node.`,
 		Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return down(cmd, yes, timeout) },
 	}
@@ -64,13 +66,17 @@ func down(cmd *cobra.Command, yes bool, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
+	if host.Role == api.RoleAgent {
+		return fmt.Errorf("`orch down` only stops a cluster of one machine, and this host is a worker of cluster %q: "+
+			"to stop its tasks, run `orch node drain %s --stop` on an engine", host.ClusterName, host.Name)
+	}
 	nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return err
 	}
 	if n := len(nodes.Nodes); n > 1 {
-		return fmt.Errorf("this cluster has %d nodes: `orch stack rm` removes a stack, "+
-			"`orch cluster leave` this host", n)
+		return fmt.Errorf("`orch down` only stops a cluster of one machine, and this cluster has %d nodes: "+
+			"`orch node drain %s --stop` stops this host's tasks, and `orch stack stop` stops a stack", n, host.Name)
 	}
 	question := func() (string, error) { return stopQuestion(ctx, client) }
 	if err := cli.ConfirmInteractive(cmd, yes, question); err != nil {
