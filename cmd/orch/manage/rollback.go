@@ -104,8 +104,9 @@ func rollBackStack(
 		return fmt.Errorf("only the code goes back, in release %d: %w", r.Release, errIgnoresData)
 	}
 	r.Source = nil // it was printed with the target
-	if err = follow(cmd, client, r, timeout); err != nil && !data {
-		mentionSnapshots(cmd.ErrOrStderr(), preview) // the old version may have refused the data
+	err = follow(cmd, client, r, timeout)
+	if err != nil && !data && len(preview.Snapshots) > 0 {
+		offerSnapshots(cmd, client, preview) // the old version may have refused the data
 	}
 	return err
 }

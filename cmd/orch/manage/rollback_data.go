@@ -6,7 +6,10 @@ import (
 	"io"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 )
@@ -38,5 +41,13 @@ func printDropped(out io.Writer, snapshots []*api.Volume) {
 func mentionSnapshots(out io.Writer, preview *api.ApplyResponse) {
 	if text := render.UnusedSnapshots(preview); text != "" {
 		fmt.Fprintln(out, text)
+	}
+}
+
+// offerSnapshots mentions the snapshots again after a rollback has failed, unless they have become unusable meanwhile.
+func offerSnapshots(cmd *cobra.Command, client clients.Cluster, failed *api.ApplyResponse) {
+	request := &api.RollbackStackRequest{Stack: failed.Stack, Release: failed.Repeats, Data: true, Confirm: true}
+	if preview, err := clients.Call(cmd.Context(), client.RollbackStack, request); err == nil {
+		mentionSnapshots(cmd.ErrOrStderr(), preview)
 	}
 }
