@@ -61,14 +61,11 @@ func (n *Node) allDue() []due {
 	for _, path := range follow.Paths(filepath.Join(n.cfg.Dir, afterFolder)) {
 		d, err := loadDue(path)
 		if err != nil {
-			// A step has just removed the file, or is still writing a temporary one. If the file is damaged instead,
-			// the volume's next backup replaces it, or fails with this error in Node.after.
+			// A step has just removed the file. If it is damaged instead, the volume's next backup replaces it, or
+			// fails with this error in Node.after.
 			continue
 		}
-		isTemporary := path != n.dueFile(d.Key)
-		if !isTemporary {
-			all = append(all, d)
-		}
+		all = append(all, d)
 	}
 	return all
 }

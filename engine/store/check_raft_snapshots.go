@@ -53,7 +53,8 @@ func listSnapshots(dir string) ([]storedSnapshot, error) {
 	for _, folder := range folders {
 		s := storedSnapshot{id: folder.Name(), path: filepath.Join(dir, snapshotFolder, folder.Name())}
 		_, err := fmt.Sscanf(s.id, "%d-%d-", &s.term, &s.index)
-		if err == nil && folder.IsDir() && !strings.HasSuffix(s.id, ".tmp") {
+		isComplete := err == nil && !strings.HasSuffix(s.id, ".tmp")
+		if isComplete && folder.IsDir() && !hasFilesOfOthers(s.path) {
 			all = append(all, s)
 		}
 	}
@@ -61,6 +62,14 @@ func listSnapshots(dir string) ([]storedSnapshot, error) {
 		return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), cmp.Compare(b.id, a.id))
 	})
 	return all, nil
+}
+
+// hasFilesOfOthers reports whether a folder has entries, but neither of a snapshot's two files. On a shared disk, a
+// user's folder with a date as its name would otherwise pass for the newest snapshot.
+func hasFilesOfOthers(folder string) bool {
+	entries, _ := os.ReadDir(folder) // one that can't be read counts as a damaged snapshot
+	isOfSnapshot := func(e os.DirEntry) bool { return e.Name() == "meta.json" || e.Name() == "state.bin" }
+	return len(entries) > 0 && !slices.ContainsFunc(entries, isOfSnapshot)
 }
 
 // read reads a whole snapshot, to see whether it is intact.

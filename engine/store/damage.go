@@ -75,7 +75,21 @@ func catchPanic(path string, do func() error) (err error) {
 // folder, or "" if there was nothing to move. The log goes first, so that a crash never leaves it without its
 // snapshots.
 func SetAside(dir string) (string, error) {
-	return moveAside(dir, filepath.Join(dir, logFile), filepath.Join(dir, snapshotFolder))
+	return moveAside(dir, append([]string{filepath.Join(dir, logFile)}, snapshotPaths(dir)...)...)
+}
+
+// snapshotPaths returns the folder of snapshots, or only the snapshots in it if others have put files there too.
+func snapshotPaths(dir string) (paths []string) {
+	folder := filepath.Join(dir, snapshotFolder)
+	entries, _ := os.ReadDir(folder) // listSnapshots fails alike
+	all, err := listSnapshots(dir)
+	if err != nil || len(all) == len(entries) {
+		return []string{folder}
+	}
+	for _, s := range all {
+		paths = append(paths, s.path)
+	}
+	return paths
 }
 
 // moveAside moves the paths that exist into a new folder below dir/damaged, and returns it, or "".

@@ -327,7 +327,7 @@ var may = map[string][]string{
 	"agent/space":               {"engine/api", "agent/task"},
 	"agent/symptom":             {"engine/api", "agent/usage", "internal/traffic"},
 	"agent/backup/scratch": {
-		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier",
+		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier", "agent/volume/follow",
 	},
 	"agent/dataplane":           {"engine/api", "agent/dataplane/*", "agent/task"},
 	"agent/dataplane/accesslog": {"agent/logs/logfile", "agent/task"},

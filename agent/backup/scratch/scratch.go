@@ -18,6 +18,7 @@ import (
 
 	"orch/agent/task"
 	"orch/agent/volume/copier"
+	"orch/agent/volume/follow"
 	"orch/agent/worker"
 	"orch/internal/locks"
 	"orch/internal/wake"
@@ -77,13 +78,13 @@ func (r *Runner) Run(ctx context.Context) {
 const lockTimeout = 10 * time.Millisecond
 
 func (r *Runner) tidy(ctx context.Context) (failed error) {
-	entries, _ := os.ReadDir(r.cfg.Dir) // there is none before the first space
-	for _, e := range entries {
+	for _, path := range follow.Paths(r.cfg.Dir) {
+		name := filepath.Base(path)
 		briefly, cancel := context.WithTimeout(ctx, lockTimeout)
-		unlock, err := r.open.Lock(briefly, e.Name())
+		unlock, err := r.open.Lock(briefly, name)
 		cancel()
 		if err == nil {
-			failed = errors.Join(failed, r.space(e.Name()).remove(ctx))
+			failed = errors.Join(failed, r.space(name).remove(ctx))
 			unlock()
 		}
 	}
@@ -102,8 +103,8 @@ func (r *Runner) space(name string) *Space {
 	return &Space{r: r, name: name, dir: filepath.Join(r.cfg.Dir, name)}
 }
 
-// Open returns an empty space, once nothing is left of an earlier one with that name, which must be a file name. So
-// after Open, no task of an earlier attempt writes to anything. The caller must call Close.
+// Open returns an empty space, once nothing is left of an earlier one with that name, which must be from
+// follow.FileName. So after Open, no task of an earlier attempt writes to anything. The caller must call Close.
 func (r *Runner) Open(ctx context.Context, name string) (s *Space, err error) {
 	s = r.space(name)
 	if s.unlock, err = r.open.Lock(ctx, name); err != nil {

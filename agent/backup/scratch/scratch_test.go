@@ -19,6 +19,7 @@ import (
 	"orch/agent/runtime/process"
 	"orch/agent/runtime/runtimetest"
 	"orch/agent/task"
+	"orch/agent/volume/follow"
 	"orch/agent/worker"
 	"orch/engine/api"
 	"orch/internal/child"
@@ -79,7 +80,7 @@ func (f *fixture) isClean() bool {
 }
 
 func (f *fixture) open() *Space {
-	s, err := New(f.cfg).Open(f.Context(), "run")
+	s, err := New(f.cfg).Open(f.Context(), follow.FileName("run"))
 	require.NoError(f, err)
 	return s
 }
@@ -185,4 +186,14 @@ func (f *fixture) outlivesItsAgent() {
 	f.start(f.open(), f.assignment("wait"))
 	go New(f.cfg).Run(ctx)
 	require.Eventually(f, f.isClean, time.Minute, 10*time.Millisecond)
+}
+
+func TestFilesOfOthersAreNoSpaces(t *testing.T) {
+	dir := t.TempDir()
+	left := filepath.Join(dir, follow.FileName("run"))
+	require.NoError(t, os.MkdirAll(left+"/data", 0o700))
+	require.NoError(t, os.MkdirAll(dir+"/thesis/chapters", 0o700))
+	require.NoError(t, New(Config{Dir: dir}).tidy(t.Context()))
+	require.NoDirExists(t, left)
+	require.DirExists(t, dir+"/thesis/chapters")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -15,11 +16,16 @@ func FileName(id string) string {
 	return fmt.Sprintf("%x", sum[:12])
 }
 
-// Paths returns the paths of a folder's entries. The folder doesn't exist before the node's first step.
+var fileName = regexp.MustCompile(`^[0-9a-f]{24}$`)
+
+// Paths returns the paths of a folder's entries whose names are from FileName. Any other entry is a temporary file, or
+// belongs to someone who shares the data folder. The folder doesn't exist before the node's first step.
 func Paths(dir string) (all []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		all = append(all, filepath.Join(dir, e.Name()))
+		if fileName.MatchString(e.Name()) {
+			all = append(all, filepath.Join(dir, e.Name()))
+		}
 	}
 	return all
 }

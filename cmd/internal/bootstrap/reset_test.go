@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"regexp"
@@ -17,12 +18,16 @@ func ownFiles(t *testing.T) []string {
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "## Data folder")
 	section, _, _ = strings.Cut(section, "\n## ")
-	inside := map[string]string{"backup/": "runs/", "process/": "volumes/", "damaged/": "20260102-150405-1/"}
+	inside := map[string]string{
+		"backup/": "runs/file", "process/": "volumes/file", "damaged/": "20260102-150405-1/file",
+		"scratch/": strings.Repeat("a", 24) + "/file", "transfer/": strings.Repeat("b", 24) + "/file",
+		"layers/": strings.Repeat("c", 64) + ".zst", "snapshots/": "2-17-1767323045000/state.bin",
+	}
 	files := []string{"keys.json.new", "inside.json.new-ABCDEFGHIJKL", "raft.db.new/raft.db"}
 	for _, cell := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(section, -1) {
 		for path := range strings.SplitSeq(cell[1], "`, `") {
 			if strings.HasSuffix(path, "/") {
-				path += inside[path] + "file"
+				path += cmp.Or(inside[path], "file")
 			}
 			files = append(files, path)
 		}
@@ -77,6 +82,17 @@ func TestResetKeepsTheFilesOfOthers(t *testing.T) {
 		require.FileExists(t, dir+"/"+name)
 	}
 	require.NoDirExists(t, dir+"/backup/runs")
+}
+
+func TestResetKeepsTheFilesOfOthersUnderItsOwnNames(t *testing.T) {
+	others := []string{"snapshots/2026-01-02/disk.img", "scratch/thesis.tex", "transfer/inbox/a", "layers/map.png"}
+	dir := folderWith(t, slices.Concat(ownFiles(t), others))
+	require.Contains(t, resetFolder(t, dir), "may not be orch's: layers, scratch, snapshots, transfer")
+	for _, name := range others {
+		require.FileExists(t, dir+"/"+name)
+		entries, _ := os.ReadDir(dir + "/" + strings.Split(name, "/")[0])
+		require.Len(t, entries, 1, name)
+	}
 }
 
 func TestResetKeepsAFolderThatOrchNeverUsed(t *testing.T) {

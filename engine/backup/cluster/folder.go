@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"orch/engine/image/layerfile"
+	"orch/engine/membership/datadir"
 	"orch/engine/security/seal"
 	"orch/engine/state"
 	"orch/engine/store/backup"
@@ -31,7 +32,7 @@ type Folder struct{ Dir, Password string }
 
 // WorkDir returns where an engine with this folder of layers keeps Folders. Hard links and renames need the same file
 // system.
-func WorkDir(layers string) string { return filepath.Join(layers, "backup") }
+func WorkDir(layers string) string { return filepath.Join(layers, datadir.LayersBackup) }
 
 // Layers returns the backup's layers.
 func (f Folder) Layers() *layerfile.Store {

@@ -27,7 +27,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 
 	"orch/engine/api"
 	"orch/internal/atomicfile"
@@ -35,6 +34,9 @@ import (
 
 // Layers is the folder in which an engine keeps the layers of images.
 const Layers = "layers"
+
+// LayersBackup is the folder within Layers in which a backup of the cluster's state is put together.
+const LayersBackup = "backup"
 
 // BackupCache is the folder in which restic caches the repositories of the cluster's state.
 const BackupCache = "cluster-backup"
@@ -62,10 +64,13 @@ type Folder struct {
 }
 
 // Open locks dir for this process and creates the node's id and keys if they are missing. The keys may be
-// locked, see Keys.
+// locked, see Keys. It refuses a folder that orch has never used if one of orch's names is taken there.
 func Open(dir string) (f *Folder, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the data folder: %w", err)
+	}
+	if err := checkNamesAreFree(dir); err != nil {
+		return nil, err
 	}
 	f = &Folder{Dir: dir}
 	if f.releaseLock, err = Lock(dir); err != nil {
@@ -160,12 +165,13 @@ func (f *Folder) Leave() error {
 	defer f.mu.Unlock()
 	failed := f.removeLayers()
 	names := []string{
-		"membership.json", "keys.json", "node-id", "host.json", "raft.db", "snapshots",
+		"membership.json", "keys.json", "node-id", "host.json", "raft.db",
 		BackupCache, restoredFile, Clock, LogArchive, UsageHistory,
 	}
 	for _, name := range names {
 		failed = errors.Join(failed, os.RemoveAll(f.path(name)))
 	}
+	failed = errors.Join(failed, f.removeSnapshots())
 	if failed != nil {
 		return fmt.Errorf("cannot delete the cluster's files: %w", failed)
 	}
@@ -179,10 +185,13 @@ const Clock = "clock.json"
 // RemoveLog deletes an engine's log, and all keys except the two that belong to the host itself. A restore calls it to
 // start over after an interruption.
 func (f *Folder) RemoveLog() error {
-	for _, name := range []string{"raft.db", "snapshots", Clock} {
+	for _, name := range []string{"raft.db", Clock} {
 		if err := os.RemoveAll(f.path(name)); err != nil {
 			return fmt.Errorf("cannot remove the engine's log: %w", err)
 		}
+	}
+	if err := f.removeSnapshots(); err != nil {
+		return fmt.Errorf("cannot remove the engine's log: %w", err)
 	}
 	return f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} })
 }
@@ -194,14 +203,6 @@ func (f *Folder) RemoveLogAndLayers() error {
 	}
 	if err := f.removeLayers(); err != nil {
 		return fmt.Errorf("cannot remove the engine's layers: %w", err)
-	}
-	return nil
-}
-
-// removeLayers deletes all layers. If they have a disk of their own, its mount point stays.
-func (f *Folder) removeLayers() error {
-	if err := os.RemoveAll(f.path(Layers)); !errors.Is(err, syscall.EBUSY) {
-		return err
 	}
 	return nil
 }

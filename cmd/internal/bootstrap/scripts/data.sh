@@ -7,8 +7,12 @@
 marks='node-id keys.json membership.json format orch.sock orch.log'
 files='lock host.json restored.json clock.json raft.db images.json replaced-volumes.json dataplane.json inside.json
 	mesh.key mesh.key.next environment engine.log orch.log.1 supervisor.pid read-folders.json'
-folders='snapshots raft.db.new layers cluster-backup log-archive carrier deadlines frozen scratch transfer
-	project-folders volume-sources'
+folders='raft.db.new cluster-backup log-archive usage-history carrier deadlines frozen project-folders volume-sources'
+
+# Patterns for the names of orch's entries in folders that others may use too.
+hex8='[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
+hex24=$hex8$hex8$hex8
+hex64=$hex24???????????????????????????????????????? # a longer pattern would be too long for a name
 
 fail() {
 	echo "$PWD/$1 can't be deleted: is something mounted in it?" >&2
@@ -56,6 +60,18 @@ elif was_used_by_orch; then # otherwise, as after a mistyped --data-dir, a name 
 	delete_within backup backup/after backup/cache backup/runs backup/snapshots
 	delete_within process process/generations process/tasks process/volumes
 	delete_within damaged damaged/????????-??????-*
+	# shellcheck disable=SC2086 # they are patterns
+	{
+		delete_within scratch scratch/$hex24
+		delete_within transfer transfer/$hex24
+		delete_within layers layers/$hex64.zst layers/$hex64.part layers/backup
+	}
+	if [ ! -L snapshots ]; then
+		for snapshot in snapshots/[0-9]*-[0-9]*-[0-9]*; do # a date matches too, so only raft's two files are deleted
+			delete_within "$snapshot" "$snapshot/meta.json" "$snapshot/state.bin"
+		done
+		rmdir snapshots 2>/dev/null
+	fi
 	# The marks go last, so that a reset that has failed can be repeated.
 	for name in $files $marks; do delete_file "$name"; done
 fi
