@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"google.golang.org/protobuf/proto"
+
+	"orch/internal/lazyregexp"
 )
 
 // FileName returns the name of the file or folder for an id. It must not change, as the files outlive upgrades.
@@ -16,7 +17,7 @@ func FileName(id string) string {
 	return fmt.Sprintf("%x", sum[:12])
 }
 
-var fileName = regexp.MustCompile(`^[0-9a-f]{24}$`)
+var fileName = lazyregexp.New(`^[0-9a-f]{24}$`)
 
 // Paths returns the paths of a folder's entries whose names are from FileName. Any other entry is a temporary file, or
 // belongs to someone who shares the data folder. The folder doesn't exist before the node's first step.

@@ -6,18 +6,19 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"orch/internal/lazyregexp"
 )
 
 // A data folder may be a disk that others use too. So orch doesn't start to use a folder in which one of its names is
 // taken. And in the folders whose names others are likely to pick later, it only deletes entries that it could have
 // created. cmd/internal/bootstrap/scripts/data.sh follows the same rule.
 
-// ownNames are the paths that orch overwrites or deletes. The logs, supervisor.pid and environment are left out, as they
-// are written before the folder is first opened.
+// ownNames are the paths that orch overwrites or deletes. The logs, supervisor.pid and environment are left out, as
+// they are written before the folder is first opened.
 var ownNames = strings.Fields(`
 	format node-id keys.json membership.json host.json restored.json clock.json images.json replaced-volumes.json
 	read-folders.json dataplane.json inside.json mesh.key mesh.key.next
@@ -40,8 +41,8 @@ func checkNamesAreFree(dir string) error {
 	if len(taken) == 0 || wasUsed(dir) {
 		return nil
 	}
-	return fmt.Errorf("cannot use %s as the data folder: it already contains %s, which orch would overwrite or delete; "+
-		"choose an empty folder, such as %s", dir, strings.Join(taken, ", "), filepath.Join(dir, "orch"))
+	return fmt.Errorf("cannot use %s as the data folder: it already contains %s, which orch would overwrite or "+
+		"delete; choose an empty folder, such as %s", dir, strings.Join(taken, ", "), filepath.Join(dir, "orch"))
 }
 
 // wasUsed reports whether any release of orch has opened dir.
@@ -57,7 +58,7 @@ func wasUsed(dir string) bool {
 	return strings.TrimSpace(string(recorded)) == format
 }
 
-// hasContent reports whether path is a file, or a folder with entries. A new disk that is mounted there counts as empty.
+// hasContent reports whether path is a file, or a folder with entries. A new disk that is mounted there is empty.
 func hasContent(path string) bool {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -84,8 +85,8 @@ func isForeignLock(path string) bool {
 }
 
 var (
-	snapshotName = regexp.MustCompile(`^\d+-\d+-\d+(\.tmp)?$`)      // as raft names them: TERM-INDEX-TIME
-	layerName    = regexp.MustCompile(`^[0-9a-f]{64}\.(zst|part)$`) // see engine/image/layerfile
+	snapshotName = lazyregexp.New(`^\d+-\d+-\d+(\.tmp)?$`)      // as raft names them: TERM-INDEX-TIME
+	layerName    = lazyregexp.New(`^[0-9a-f]{64}\.(zst|part)$`) // see engine/image/layerfile
 )
 
 // removeSnapshots deletes raft's snapshots, and their folder unless it has the files of others.

@@ -60,7 +60,8 @@ func TestAFolderInUseKeepsTheFilesOfOthers(t *testing.T) {
 		"snapshots/2-30-1767323046000.tmp/state.bin", "layers/" + strings.Repeat("a", 64) + ".zst", "layers/backup/x",
 	}
 	others := []string{"snapshots/monday.img", "snapshots/2026-01-02/disk.img", "layers/map.png"}
-	for _, remove := range []func(*datadir.Folder) error{(*datadir.Folder).Leave, (*datadir.Folder).RemoveLogAndLayers} {
+	removals := []func(*datadir.Folder) error{(*datadir.Folder).Leave, (*datadir.Folder).RemoveLogAndLayers}
+	for _, remove := range removals {
 		dir := t.TempDir()
 		open(t, dir).Close()
 		create(t, dir, slices.Concat(own, others)...)
