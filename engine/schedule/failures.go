@@ -33,6 +33,8 @@ type failureTimes struct {
 	own     time.Time // the oldest of the last failureThreshold failures: if it is recent, all of them are
 	host    time.Time // the last fault of the host
 	isStuck bool      // the host keeps a task from starting right now
+
+	unstarted time.Time // like own, but only for tasks that have failed before they ran, as on a pull
 }
 
 // timesOn returns when the version of a request has failed on a node. It reads the node's tasks only if there may be
@@ -57,7 +59,7 @@ func (p *placer) timesOn(r Request, node string) failureTimes {
 // failureTimesOf finds the failures of a version among the tasks of a node.
 func failureTimesOf(key versionKey, tasks []*api.Task) failureTimes {
 	var times failureTimes
-	var ownFailures []time.Time
+	var ownFailures, unstarted []time.Time
 	for _, t := range tasks {
 		if t.ServiceId != key.service || t.Version != key.version {
 			continue
@@ -68,13 +70,29 @@ func failureTimesOf(key versionKey, tasks []*api.Task) failureTimes {
 			times.host = span.Later(times.host, at)
 		} else if t.Status.GetState() == api.TaskState_TASK_STATE_FAILED {
 			ownFailures = append(ownFailures, at)
+			if t.Status.StartedAt == nil {
+				unstarted = append(unstarted, at)
+			}
 		}
 	}
-	if len(ownFailures) >= failureThreshold {
-		slices.SortFunc(ownFailures, time.Time.Compare)
-		times.own = ownFailures[len(ownFailures)-failureThreshold]
-	}
+	times.own = oldestOfLast(ownFailures)
+	times.unstarted = oldestOfLast(unstarted)
 	return times
+}
+
+// oldestOfLast returns the oldest of the last failureThreshold times, or the zero time if there are fewer.
+func oldestOfLast(times []time.Time) time.Time {
+	if len(times) < failureThreshold {
+		return time.Time{}
+	}
+	slices.SortFunc(times, time.Time.Compare)
+	return times[len(times)-failureThreshold]
+}
+
+// cannotStartOn reports whether the version of a request has recently been unable to start on a node, because of its
+// host or several times for another reason.
+func (p *placer) cannotStartOn(r Request, node string) bool {
+	return p.hasHostFault(r, node) || p.timesOn(r, node).unstarted.After(r.FailuresAfter)
 }
 
 // hasHostFault reports whether a node's host has recently kept the version of a request from starting.

@@ -44,8 +44,9 @@ func (p *placer) placeByPreference(r Request, group *Together) Decision {
 		return p.try(r)
 	}
 	suitsGroup := group.constraints(r)
-	// An optional pin is given up if its host can't start the version. A full disk, for example, fails no filter.
-	if r.Pin != "" && !p.hasHostFault(r, r.Pin) {
+	// An optional pin is given up if its host can't start the version. A full disk or a registry that it can't reach,
+	// for example, fails no filter.
+	if r.Pin != "" && !p.cannotStartOn(r, r.Pin) {
 		if decision := p.try(r, suitsGroup); decision.Node != "" {
 			return decision
 		}

@@ -79,7 +79,7 @@
 //	tasks go to their data, together with those that share it, or wait for it:
 //	    data_groups data_folder_stays data_unused_copies data_never_started data_waits data_before_rows
 //	    data_of_the_previous_version data_choice_beside_a_global_service data_after_an_unproven_rollback
-//	    data_read_by_the_previous_version
+//	    data_read_by_the_previous_version data_never_written
 //	any release counts once its tasks have stayed ready for `monitor`:
 //	    monitor_first_release monitor_scale monitor_declared_again superseded_unproven
 //	a release is judged by new attempts, and fails in bounded time:

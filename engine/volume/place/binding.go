@@ -33,10 +33,21 @@ func (s *search) isBinding(row *api.Volume, who partners) bool {
 	if row.Exists {
 		// The task stays even with an empty copy, unless that host has kept tasks of this version from starting.
 		// Even then it stays with a partner, as the two need the same copy.
-		_, hostFaults := s.view.FailuresByNode(s.task.svc.Id, s.task.version)
-		return hasPartner || hostFaults[row.NodeId] == 0
+		return hasPartner || !s.hasFailedToStartOn(row.NodeId)
 	}
 	return hasPartner && s.canJoinPartnerOn(row.NodeId) // the partner is about to create the copy
+}
+
+// hasFailedToStartOn reports whether a node's host has kept the task's version from starting, or an earlier attempt of
+// the task has failed there before it ran, as when the node can't pull the image.
+func (s *search) hasFailedToStartOn(node string) bool {
+	if _, hostFaults := s.view.FailuresByNode(s.task.svc.Id, s.task.version); hostFaults[node] > 0 {
+		return true
+	}
+	return slices.ContainsFunc(s.view.TasksIn(s.task.slot), func(t *api.Task) bool {
+		hasNeverRun := t.Status.GetState() == api.TaskState_TASK_STATE_FAILED && t.Status.StartedAt == nil
+		return hasNeverRun && t.NodeId == node && t.Version == s.task.version
+	})
 }
 
 // hasPartnerOn reports whether one of the task's partners has a wanted task on a row's node.
