@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"orch/engine/api"
+	"orch/engine/backup/cluster"
 	"orch/engine/clusterapi"
 	"orch/engine/clusterapi/leaderproxy"
 	"orch/engine/control/rollout"
@@ -77,6 +78,7 @@ type Engine struct {
 	tagChecks  *tagloop.Loop
 	examiner   *examiner.Loop
 	refreshes  *refreshloop.Loop
+	backups    *cluster.Loop // of the cluster's state
 	timings    metrics.Timings
 	serving    atomic.Bool // it leads and is ready to serve
 	ready      chan struct{}

@@ -108,7 +108,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the prefetching of images", Run: prefetches.Run},
 		{Name: "the checks of tags", Run: e.tagChecks.Run},
 		{Name: "the backups' loop", Run: e.scheduleBackups},
-		{Name: "the backups of the cluster's state", Run: e.stateBackups().Run},
+		{Name: "the backups of the cluster's state", Run: e.backups.Run},
 		{Name: "the automatic refreshes", Run: e.refreshes.Run},
 		loop.Steps("the secrets' loop", rotate.Planner{Key: e.key}.Next, &api.SecretRotation{}, &api.Release{}),
 		loop.Steps("the CI logins' loop", cilogin.Next, &api.Operator{}, &api.CiToken{}),

@@ -144,6 +144,7 @@ func (e *Engine) assemble() {
 	e.scaling = e.newAutoscaler()
 	e.refreshes = e.newRefresher()
 	e.images = e.openImages(e.dispatcher)
+	e.backups = e.stateBackups()
 	e.Member = &membership.Member{
 		ID: e.id, Address: e.address, Version: e.cfg.Version, Opened: time.Now(), Folder: e.cfg.Folder,
 		Wallet: e.cfg.Wallet, Store: e.store, Logger: e.cfg.Logger, Serving: e.serving.Load,

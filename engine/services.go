@@ -80,6 +80,8 @@ func (e *Engine) operatorsAPI(exporter *metrics.Exporter) *clusterapi.Server {
 		Scaling:    e.scaling.Describe,
 		NoteTunnel: e.scaling.NoteTunnel,
 		Spans:      e.dispatcher.Spans,
+
+		StateBackupProgress: e.backups.Progress,
 	}
 }
 

@@ -101,6 +101,9 @@ func addWaitForState(v state.View, status *api.BackupRunStatus, now time.Time) {
 
 // progressOfRun returns how far the node of a run has come, or nil if it doesn't answer in time.
 func (s *Server) progressOfRun(ctx context.Context, run *api.BackupRun) *api.BackupWork {
+	if run.Open() && run.Subject == api.ClusterSubject && s.StateBackupProgress != nil {
+		return s.StateBackupProgress(run) // the leader does that work itself
+	}
 	if !run.Open() || run.NodeId == "" {
 		return nil
 	}

@@ -92,6 +92,8 @@ type Server struct {
 	NoteTunnel func(service string)
 	// Spans asks a task, given by id, for the spans of the history that it writes. If it is nil, no history responds.
 	Spans func(ctx context.Context, task string, h spec.History) ([]*api.HistorySpan, error)
+	// StateBackupProgress, if set, returns the progress of a run for the cluster's state, or nil.
+	StateBackupProgress func(*api.BackupRun) *api.BackupWork
 
 	links    links
 	claimsMu sync.Mutex // held from the check of a command's claims until its commit

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -30,6 +31,18 @@ type Loop struct {
 	// Restored returns the record of this host's restore of the cluster, or nil if there was none.
 	Restored func() (*datadir.Restored, error)
 	Logger   *slog.Logger
+
+	retries sync.Map // why restic repeats a request, by the id of the run
+}
+
+// Progress returns why restic repeats a request of a run, or nil. It may be called concurrently with Run.
+func (l *Loop) Progress(run *api.BackupRun) *api.BackupWork {
+	stored, _ := l.retries.Load(run.Id)
+	why, _ := stored.(string)
+	if why == "" {
+		return nil
+	}
+	return &api.BackupWork{Subject: run.Subject, Run: run.Id, Step: run.Step, Doing: "retrying: " + why, Retrying: true}
 }
 
 // job is the work on a run.

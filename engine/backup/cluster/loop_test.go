@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"orch/engine/state"
 	"orch/internal/restic"
 	"orch/internal/restic/restictest"
+	"orch/internal/testneed"
 )
 
 type rig struct {
@@ -128,6 +130,24 @@ func TestBackupVerifyAndForget(t *testing.T) {
 	left, err := os.ReadDir(WorkDir(r.Layers.Dir))
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+func TestThrottlingIsShownWhileARunLasts(t *testing.T) {
+	restictest.Need(t)
+	testneed.Time(t)
+	s := restictest.NewS3(t, nil)
+	r := newRigAt(t, restic.KeyFile{URL: s.URL, Access: s.Access, Key: restic.NewKey()})
+	r.Link = func(context.Context, []*api.Image, *layerfile.Store) ([]string, error) { return nil, nil }
+	r.lead()
+	first := r.work(&api.BackupRun{Id: "1", Kind: api.RunBackup})
+	require.Empty(t, first.Error)
+
+	require.NoError(t, os.RemoveAll(r.CacheDir)) // only reads of the index are throttled
+	s.Set(restictest.Throttled)
+	run := &api.BackupRun{Id: "2", Kind: api.RunVerify, Backup: &api.Backup{Id: first.Snapshot}}
+	r.put(run)
+	isShown := func() bool { return strings.Contains(r.Progress(run).GetDoing(), "retrying: the target throttles") }
+	require.Eventually(t, isShown, 3*time.Minute, 10*time.Millisecond)
 }
 
 func TestWorkEndsWithItsRun(t *testing.T) {

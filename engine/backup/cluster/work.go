@@ -52,6 +52,8 @@ func (l *Loop) perform(ctx context.Context, run *api.BackupRun, work *api.Backup
 	if err != nil {
 		return err
 	}
+	repo.Retrying = func(why string) { l.retries.Store(run.Id, why) }
+	defer l.retries.Delete(run.Id)
 	if run.Kind == api.RunForget {
 		return repo.Forget(ctx, run.Forget)
 	}
