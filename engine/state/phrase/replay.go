@@ -11,6 +11,10 @@ var (
 		"its history only reaches %s, but the plan has promised %s")
 	ReplayOvershot    = with2[string, string]("replay_overshot", "the replay went on to %s instead of stopping at %s")
 	ReplayOfOtherSpan = with2[string, string]("replay_of_other_span", "span %q was replayed instead of %q")
+	// ReplayOfStoppedStack has the stack and the cause of the failure.
+	ReplayOfStoppedStack = with2[string, *api.Phrase]("replay_of_stopped_stack",
+		"%[2]s; the time may be in a gap of the history, which only a running stack can report, so run "+
+			"`orch stack start %[1]s` first")
 	// ReplayFailed has the command (`orch volume restore` or `orch volume recover`), the volume and the cause.
 	ReplayFailed = with3[string, string, *api.Phrase]("replay_failed",
 		"%[3]s; try again, or choose an earlier time with --at; as a last resort, "+

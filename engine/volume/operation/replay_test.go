@@ -71,6 +71,15 @@ func TestOnlyThePlannedReplayIsCommitted(t *testing.T) {
 	}
 }
 
+func TestAFailedReplayOfAStoppedStackSaysToStartIt(t *testing.T) {
+	c, content := newReplay(t)
+	c.must(c.SetStack("shop", api.StackStop))
+	c.start(c.askReplay(content))
+	c.finishRuns(&api.BackupWork{Mark: "new", Replayed: &api.HistorySpan{Id: "a", To: second(9)}})
+	c.lead()
+	c.expectOutcome(api.OutcomeFailed, "run `orch stack start shop` first")
+}
+
 func TestOlderAgentsGetNoReplay(t *testing.T) {
 	c, content := newReplay(t)
 	for _, id := range []string{"n1", "n2"} {
