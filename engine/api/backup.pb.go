@@ -2589,7 +2589,8 @@ func (x *RunBackupRequest) GetSkipAbsent() bool {
 type RunBackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Runs          []*BackupRun           `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
-	Skipped       []string               `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"` // with skip_absent: a sentence for each volume or copy that gets no backup
+	Skipped       []string               `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`                            // with skip_absent: a sentence for each volume or copy that gets no backup
+	WithoutData   []string               `protobuf:"bytes,3,rep,name=without_data,json=withoutData,proto3" json:"without_data,omitempty"` // ids of a stack's volumes that get no backup because no task has used them yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2634,6 +2635,13 @@ func (x *RunBackupResponse) GetRuns() []*BackupRun {
 func (x *RunBackupResponse) GetSkipped() []string {
 	if x != nil {
 		return x.Skipped
+	}
+	return nil
+}
+
+func (x *RunBackupResponse) GetWithoutData() []string {
+	if x != nil {
+		return x.WithoutData
 	}
 	return nil
 }
@@ -3209,10 +3217,11 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x06backup\x18\x04 \x01(\tR\x06backup\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x1f\n" +
 	"\vskip_absent\x18\x06 \x01(\bR\n" +
-	"skipAbsent\"U\n" +
+	"skipAbsent\"x\n" +
 	"\x11RunBackupResponse\x12&\n" +
 	"\x04runs\x18\x01 \x03(\v2\x12.orch.v1.BackupRunR\x04runs\x12\x18\n" +
-	"\askipped\x18\x02 \x03(\tR\askipped\"/\n" +
+	"\askipped\x18\x02 \x03(\tR\askipped\x12!\n" +
+	"\fwithout_data\x18\x03 \x03(\tR\vwithoutData\"/\n" +
 	"\x13CancelBackupRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\">\n" +
 	"\x14CancelBackupResponse\x12&\n" +

@@ -67,8 +67,9 @@ func TestBackupsOfDataThatWasDiscarded(t *testing.T) {
 	t.Run("are only used on request until then", func(t *testing.T) {
 		w, good, discarded := undeleted(t)
 		for _, id := range []string{"app", data} {
-			chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: id})
+			chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: id})
 			require.Equal(t, good[data].Id, chosen[data].Id)
+			require.Regexp(t, "is skipped.*restore app/data --backup "+discarded[data].ShortID(), warnings)
 		}
 		require.Equal(t, good[data].Id, w.status().Last.Id)
 		require.Equal(t, []string{discarded[data].Id}, w.discardedIDs(data))

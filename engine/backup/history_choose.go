@@ -231,8 +231,22 @@ func (h *history) toTimeBetween(at time.Time, previous, next *api.HistorySpan, d
 	}
 	// A restore may have caused the gap, so the two sides can have quite different data.
 	return replayChoice{refusal: refuse(state.NotFound, "cannot take volume %q to %s: %s; choose a side with "+
-		"`--at %s` or `--at %s`", h.db.id, formatTime(at), gap,
-		formatTime(lastOfPrevious), formatTime(next.From.AsTime().Add(time.Second)))}
+		"`--at %s` or `--at %s`%s", h.db.id, formatTime(at), gap, formatTime(lastOfPrevious),
+		formatTime(next.From.AsTime().Add(time.Second)), h.adviseDumpBetween(at, next.From.AsTime()))}
+}
+
+// adviseDumpBetween returns the end of a refusal: the time that selects the database's first backup in a period, if it
+// has one. Lists show a backup's time without its fraction of a second, which is just too early for that backup.
+func (h *history) adviseDumpBetween(from, to time.Time) string {
+	dump := oldestSince(h.db.unexpired, from)
+	if dump == nil {
+		return ""
+	}
+	at := takenAt(dump).Truncate(time.Second).Add(time.Second)
+	if !at.Before(to) {
+		return ""
+	}
+	return fmt.Sprintf(", or its backup from within the gap with `--at %s`", formatTime(at))
 }
 
 // lastTimeOf returns up to when a time in the gap between two spans stands for the data of the earlier one.
@@ -242,6 +256,12 @@ func (h *history) lastTimeOf(previous, next *api.HistorySpan) time.Time {
 	replaced := replacedAt(h.v, h.db.row)
 	if !replaced.After(next.From.AsTime()) {
 		return span.Later(last, replaced)
+	}
+	// The data has been replaced again since, so only the trash knows when the gap has ended.
+	for _, earlier := range recordedReplacements(h.v, h.db.row) {
+		if !earlier.After(next.From.AsTime()) {
+			last = span.Later(last, earlier)
+		}
 	}
 	return last
 }

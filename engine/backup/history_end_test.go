@@ -60,6 +60,34 @@ func TestATimeDuringAnOutageGetsAllThatTheRecoveryGot(t *testing.T) {
 	requireReplay(t, w.accepted(w.planWithSpans(restoreTo(at), old, w.spanAgo("new", 3, 0))), old, at)
 }
 
+func TestATimeDuringAnOutageIsStillAcceptedAfterAnotherRestore(t *testing.T) {
+	w := journaledBlog(t)
+	old := w.spanAgo("old", 80, 0)
+	w.loseNodesOf(data)
+	w.pass(5 * time.Minute)
+	at := w.minutesAgo(2).AsTime()
+	w.accepted(w.Restore(recoveryOf(data)))
+	w.pass(5 * time.Minute)
+	recovered := w.spanAgo("recovered", 3, 0)
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: data}))
+	w.pass(5 * time.Minute)
+	plan := w.accepted(w.planWithSpans(restoreTo(at), old, recovered, w.spanAgo("new", 3, 0)))
+	requireReplay(t, plan, old, at)
+}
+
+func TestTheAdviceForAGapNamesATimeForADumpWithinIt(t *testing.T) {
+	w := journaledBlog(t)
+	dump := w.backUpAlone(data)
+	w.redateNewest(data, dump.TakenAt.AsTime().Truncate(time.Second).Add(400*time.Millisecond))
+	_, err := w.planInGap(restoreTo(dump.TakenAt.AsTime().Truncate(time.Second)))
+	require.Error(t, err)
+	advice := regexp.MustCompile("within the gap with `--at (.*?)`").FindStringSubmatch(err.Error())
+	require.NotNil(t, advice, err)
+	advised, err := time.Parse(time.RFC3339, advice[1])
+	require.NoError(t, err)
+	require.Equal(t, dump.Id, w.accepted(w.planInGap(restoreTo(advised))).Volumes[0].Backup.Id)
+}
+
 func TestAReplayStopsAtATimeThatPassesBeforeTheCapture(t *testing.T) {
 	w := journaledBlog(t)
 	growing := w.spanAgo("s", 80, 0)

@@ -78,7 +78,7 @@ func (p *part) noteLimits(r *api.RestoreVolumeRequest, c replayChoice, now time.
 		return
 	}
 	doubt := fmt.Sprintf("%s hasn't confirmed that it has the time %s", c.Replay.History, formatTime(promised))
-	wayOut := p.commandForBackup(r, "ID") + " takes a backup instead"
+	wayOut := commandForBackup(r, p.id, "ID") + " takes a backup instead"
 	if c.Replay.Until == nil && r.Recover {
 		wayOut = "a second plan has the real loss"
 	}
@@ -174,10 +174,10 @@ func isSameReplay(running, planned *api.Replay, r *api.RestoreVolumeRequest) boo
 	return isSameTime || proto.Equal(running.Until, planned.GetUntil())
 }
 
-// commandForBackup returns the command, of the same kind as a request, that fills a part from the given backup.
-func (p *part) commandForBackup(r *api.RestoreVolumeRequest, backup string) string {
+// commandForBackup returns the command, of the same kind as a request, that fills a volume from the given backup.
+func commandForBackup(r *api.RestoreVolumeRequest, volume, backup string) string {
 	if r.Recover {
-		return fmt.Sprintf("`orch volume recover %s --backup %s`", p.id, backup)
+		return fmt.Sprintf("`orch volume recover %s --backup %s`", volume, backup)
 	}
-	return fmt.Sprintf("`orch volume restore %s --backup %s`", p.id, backup)
+	return fmt.Sprintf("`orch volume restore %s --backup %s`", volume, backup)
 }

@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume/operation"
 	"orch/internal/span"
 )
 
@@ -26,6 +27,9 @@ func (all parts) warnings(
 		if text := p.skippedWarning(r); text != "" && isRestored(p) {
 			texts = append(texts, text)
 		}
+		if isRestored(p) && !api.IsStackName(r.Volume) { // for a stack, leftOutWarnings names that database
+			texts = append(texts, all.unbackedDatabaseWarnings(v, p, now)...)
+		}
 		for _, db := range all {
 			if !db.mayReferTo(v, r, p) {
 				continue
@@ -43,6 +47,25 @@ func (all parts) warnings(
 		}
 	}
 	return texts
+}
+
+// unbackedDatabaseWarnings warns if some files go back while their stack's database stays, and that is no part because
+// it declares no backup.
+func (all parts) unbackedDatabaseWarnings(v state.View, files *part, now time.Time) []string {
+	isDatabase := func(p *part) bool { return p.rank == rankDatabase }
+	if files.keepsData() || slices.ContainsFunc(all, isDatabase) {
+		return nil
+	}
+	for _, row := range v.VolumesOf(api.StackOfSubject(files.id)) {
+		hasData := row.Exists && !row.InTrash() && !operation.IsLost(v, row)
+		if !hasData || all.of(row) != nil || !isNamedAsDatabase(v, row) {
+			continue
+		}
+		if text := missingFilesWarning(v, row.Id+" keeps its data", files, lastWriteAt(v, files.row, now)); text != "" {
+			return []string{text}
+		}
+	}
+	return nil
 }
 
 // mayReferTo reports whether a part may be a database whose rows name the files in another part.
@@ -69,7 +92,7 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 	if r.Backup != "" || newest == nil || !takenAt(newest).After(takenAt(p.chosen)) { // p.chosen may be nil
 		return ""
 	}
-	command := p.commandForBackup(r, newest.ShortID())
+	command := commandForBackup(r, p.id, newest.ShortID())
 	return fmt.Sprintf("backup %s of %s is newer, but is skipped, as its set is incomplete; %s chooses it anyway",
 		newest.ShortID(), p.id, command)
 }

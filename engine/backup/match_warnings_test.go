@@ -45,6 +45,16 @@ func TestLostFilesThatRankAsADatabaseAreNamedForADatabaseWithDumps(t *testing.T)
 	require.Regexp(t, missingUploads, warnings)
 }
 
+func TestLostFilesAreNamedForADatabaseWithoutBackups(t *testing.T) {
+	w, s := newWorld(t), blog(time.Hour)
+	s.Volumes[0].Backup = nil
+	w.run(s)
+	w.pass(10 * time.Minute)
+	w.loseNodesOf(uploads)
+	_, warnings := w.plan(recoveryOf(uploads))
+	require.Regexp(t, missingUploads, warnings)
+}
+
 func TestALostDatabaseIsNotTakenForTheFilesOfAnother(t *testing.T) {
 	const cache = "app/cache"
 	w := journaledBlog(t, func(s *api.StackSpec) {

@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/internal/lazyregexp"
 )
 
@@ -68,6 +69,16 @@ func rankOfName(name string) (_ rank, isKnown bool) {
 func isNamedAsFiles(volumeID string) bool {
 	r, _ := rankOfName(path.Base(volumeID))
 	return r == rankFiles
+}
+
+// isNamedAsDatabase reports whether a row would rank as a database if one of its services declared a backup of it.
+func isNamedAsDatabase(v state.View, row *api.Volume) bool {
+	stack := v.ReleaseInForce(row.Stack()).GetSpec()
+	isOfRow := func(m *api.Mount) bool { return m.Type == api.MountVolume && spec.MayName(m.Source, row.Name()) }
+	return slices.ContainsFunc(stack.GetServices(), func(svc *api.ServiceSpec) bool {
+		isUser := slices.ContainsFunc(svc.Task.GetMounts(), isOfRow)
+		return isUser && rankOf(stack, row.Name(), &api.BackupSpec{Service: svc.Name}) == rankDatabase
+	})
 }
 
 // namesAround returns the names that may reveal what a volume holds, the most telling first.

@@ -21,16 +21,25 @@ func replacedAt(v state.View, row *api.Volume) (at time.Time) {
 	if !wasChosenWithSameData(row) && !wasChosenByEarlierMove(v, row) {
 		return row.ChosenAt.AsTime()
 	}
-	// The time is overwritten, but undeletes are on record, and data that was replaced stays in the trash for two days.
+	// ChosenAt has been overwritten since.
+	for _, recorded := range recordedReplacements(v, row) {
+		at = span.Later(at, recorded)
+	}
+	return at
+}
+
+// recordedReplacements returns the times at which a row is known to have got other data, in no order. Undeletes are on
+// record, and data that was replaced stays in the trash for two days.
+func recordedReplacements(v state.View, row *api.Volume) (times []time.Time) {
 	for _, stay := range row.TrashStays {
-		at = span.Later(at, stay.To.AsTime())
+		times = append(times, stay.To.AsTime())
 	}
 	for _, old := range v.Copies(row.Id) {
 		if old.Trash.GetOperation() != "" && !isLeftByMove(old) {
-			at = span.Later(at, old.Trash.At.AsTime())
+			times = append(times, old.Trash.At.AsTime())
 		}
 	}
-	return at
+	return times
 }
 
 // wasChosenWithSameData reports whether a row's ChosenAt comes from a move, or from an operation that was given up.

@@ -35,6 +35,7 @@ func describePlan(
 		out.addVolume(v, row, run, now)
 		out.warnAboutBackup(v, row, run.Backup)
 		out.warnIfRefutedIsSkipped(v, r, run.Backup)
+		out.warnIfReplacedIsSkipped(v, r, v.Volume(row.Key()), run.Backup)
 	}
 	// The confirmed plan must not have had more or fewer volumes either.
 	if hasConfirmedPlan(r) && len(r.Expected) != len(out.Volumes) {

@@ -98,6 +98,28 @@ func (r *Restoration) warnIfRefutedIsSkipped(v state.View, request *api.RestoreV
 	r.warnAndOffer(text, skipped, "; `--backup "+skipped.ShortID()+"` chooses it anyway")
 }
 
+// warnIfReplacedIsSkipped warns about the newest backup that was passed over for the chosen one because an operator
+// has replaced its data since. row may be nil.
+func (r *Restoration) warnIfReplacedIsSkipped(
+	v state.View, request *api.RestoreVolumeRequest, row *api.Volume, chosen *api.Backup,
+) {
+	if row.GetId() != chosen.Subject {
+		return
+	}
+	backups := backupsOfRow(v, row)
+	kept := withoutDiscarded(v, backups, row, request)
+	skipped := first(backups, func(b *api.Backup) bool {
+		wouldBeChosen := isGood(b) && fitsRequestedTime(b, request) && takenAt(b).After(takenAt(chosen))
+		return wouldBeChosen && !slices.Contains(kept, b)
+	})
+	if skipped == nil {
+		return
+	}
+	text := fmt.Sprintf("backup %s of %s is newer, but is skipped, as a restore or an undelete has replaced its data",
+		skipped.ShortID(), row.Id)
+	r.warnAndOffer(text, skipped, "; "+commandForBackup(request, row.Id, skipped.ShortID())+" chooses it anyway")
+}
+
 // otherVolumeWarnings warns about the other volumes of an operation's tasks, whose data may not match the backup.
 func otherVolumeWarnings(v state.View, s *operation.Started) (all []string) {
 	op := s.Operation

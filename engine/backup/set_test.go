@@ -240,6 +240,16 @@ func TestRequests(t *testing.T) {
 	require.Contains(t, warnings[0], "`orch volume recover app/data --backup "+files.Set.Follows[0]+"` matches")
 }
 
+func TestARequestForAStackNamesItsVolumesWithoutData(t *testing.T) {
+	w, s := newWorld(t), blog(time.Hour)
+	s.Services[1].Replicas = 0
+	w.run(s)
+	out, _, err := backup.Request(w.view(), &api.RunBackupRequest{Subject: "app", Kind: api.RunBackup}, "ann", w.Now)
+	require.NoError(t, err)
+	require.Equal(t, []string{uploads}, out.WithoutData)
+	require.Empty(t, out.Skipped, "the backup is complete without them")
+}
+
 // The first recovery skips the database's newest backup. If only the database is lost next, so does the second.
 func TestASkippedBackupStaysSkipped(t *testing.T) {
 	w := newWorld(t)

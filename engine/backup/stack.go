@@ -40,14 +40,20 @@ func requestStack(
 	}
 	// A volume that no task has used yet doesn't hold up the others. If none has data, all stay in the list, so that
 	// the operator learns of their obstacle.
+	var withoutData []string
 	if slices.ContainsFunc(tracks, (*track).hasData) {
+		for _, t := range tracks {
+			if !t.hasData() {
+				withoutData = append(withoutData, t.id)
+			}
+		}
 		tracks = filter(tracks, (*track).hasData)
 	}
 	tracks, skipped, err := tracksToBackUp(v, r, tracks)
 	if err != nil {
 		return nil, nil, err
 	}
-	out := &api.RunBackupResponse{Skipped: skipped}
+	out := &api.RunBackupResponse{Skipped: skipped, WithoutData: withoutData}
 	var queued []*api.BackupRun
 	for _, t := range tracks {
 		run := t.newBackup(v, now)

@@ -220,6 +220,9 @@ func startBackupRuns(request *api.RunBackupRequest, cmd *cobra.Command) *cobra.C
 		for _, why := range r.Skipped {
 			cmd.PrintErrln("orch: " + term.Line(why))
 		}
+		for _, id := range r.WithoutData {
+			cmd.PrintErrf("note: %s gets no backup, because no task has used it yet\n", term.Line(id))
+		}
 		switch {
 		case !detach:
 			err = render.FollowBackupRuns(cmd, client, r.Runs, output)
