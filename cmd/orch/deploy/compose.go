@@ -44,7 +44,7 @@ func forCluster(
 		return nil, err
 	}
 	r.Projects.PrintNotes(cmd)
-	return r, keepReleasedLibrary(cmd.Context(), client, r.Result)
+	return r, keepReleasedLibrary(cmd, client, r.Result)
 }
 
 // evaluateFor returns the result of a playbook for the cluster that it is deployed to. Only its Compose projects depend

@@ -3,12 +3,12 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -21,7 +21,8 @@ const releasedPostgres = "1d9b8bae605bde813b8d9213951a340dc47ee0dabcbd08fa678002
 
 // keepReleasedLibrary gives a bundle the postgres() that its stack was deployed with, if the engines would otherwise
 // restart the database for a newer one.
-func keepReleasedLibrary(ctx context.Context, client clients.Cluster, r *eval.Result) error {
+func keepReleasedLibrary(cmd *cobra.Command, client clients.Cluster, r *eval.Result) error {
+	ctx := cmd.Context()
 	isPostgres := func(f *api.BundleFile) bool { return strings.HasPrefix(f.Path, spec.LibraryPrefix+"postgres") }
 	if client == nil || !slices.ContainsFunc(r.Bundle.Files, isPostgres) {
 		return nil
@@ -30,9 +31,15 @@ func keepReleasedLibrary(ctx context.Context, client clients.Cluster, r *eval.Re
 		return err
 	}
 	deployed, err := clients.Call(ctx, client.GetPlaybook, &api.GetPlaybookRequest{Stack: r.Spec.Name})
-	if code := connect.CodeOf(err); code == connect.CodeNotFound || code == connect.CodePermissionDenied {
+	switch {
+	case connect.CodeOf(err) == connect.CodeNotFound:
 		return nil
-	} else if err != nil {
+	case connect.CodeOf(err) == connect.CodePermissionDenied:
+		cmd.PrintErrf("warning: the database of stack %s may be restarted for this orch's newer postgres(), because "+
+			"the engines are too old to keep its scripts, and you may not read its deployed playbook: to avoid that, "+
+			"have an admin run `orch upgrade` first\n", r.Spec.Name)
+		return nil
+	case err != nil:
 		return fmt.Errorf("cannot find out how stack %s is deployed: %w", r.Spec.Name, err)
 	}
 	files := slices.DeleteFunc(deployed.Bundle.GetFiles(), func(f *api.BundleFile) bool { return !isPostgres(f) })
