@@ -19,7 +19,8 @@ SELECT format('REINDEX INDEX %s', indexrelid::regclass) FROM pg_index JOIN pg_cl
 		EXISTS (SELECT FROM pg_collation WHERE oid = ANY (indcollation) AND collname NOT IN ('C', 'POSIX'))) \gexec
 SELECT format('ALTER COLLATION %s REFRESH VERSION', oid::regcollation) FROM pg_collation
 	WHERE CASE WHEN collversion IS NOT NULL AND (oid >= 16384 OR oid IN (
-			SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass))
+			SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass) OR
+			collcollate = (SELECT datcollate FROM pg_database WHERE datname = current_database()))
 		THEN collversion <> pg_collation_actual_version(oid) END \gexec
 SELECT format('ALTER DATABASE %I REFRESH COLLATION VERSION', datname) FROM pg_database d
 	WHERE datname = current_database() AND to_jsonb(d) ->> 'datcollversion' IS NOT NULL \gexec

@@ -12,12 +12,15 @@ SELECT format(E'database %s does not exist\nrestore a backup with `orch volume r
 		'or create an empty one with `%s createdb`', :'db', :'exec')
 	WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = :'db');
 
--- Older versions don't record the collation of a database.
-SELECT current_setting('server_version_num')::int >= 150000 AND NOT pg_is_in_recovery() AS knows_collations \gset
-\if :knows_collations
+-- PostgreSQL 14 records no version for a database's collation, but initdb has imported the same locale with one.
+SELECT NOT pg_is_in_recovery() AS is_primary, CASE WHEN current_setting('server_version_num')::int >= 150000
+	THEN 'SELECT datname, datcollversion, pg_database_collation_actual_version(oid) FROM pg_database WHERE datallowconn'
+	ELSE 'SELECT datname, collversion, pg_collation_actual_version(c.oid) FROM pg_database JOIN pg_collation c
+		ON collprovider = ''c'' AND collcollate = datcollate WHERE datname = current_database()'
+	END AS collations \gset
+\if :is_primary
 SELECT format(E'this image sorts text by other collations (%s) than the indexes were built with (%s), '
 		'so queries may miss rows\nrebuild the indexes with `%s sh /opt/orch/reindex.sh`',
-		actual, datcollversion, :'exec')
-	FROM pg_database, pg_database_collation_actual_version(oid) AS actual
-	WHERE datallowconn AND datcollversion <> actual ORDER BY datname LIMIT 1;
+		actual, recorded, :'exec')
+	FROM (:collations) AS versions (datname, recorded, actual) WHERE recorded <> actual ORDER BY datname LIMIT 1;
 \endif
