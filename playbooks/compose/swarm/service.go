@@ -205,7 +205,10 @@ func (x *converter) mount(m object, info *Service) map[string]any {
 	if out["type"] != "volume" || name == "" {
 		return out
 	}
-	if len(driverOptions) > 0 { // orch can make it on any node
+	// A volume for each task can't be declared with options. Its tasks would start on empty, local volumes, so they get
+	// the ones that Swarm has created with those options.
+	isPerTask := strings.Contains(name, "{{")
+	if len(driverOptions) > 0 && !isPerTask { // orch can make it on any node
 		definition := map[string]any{"driver_opts": driverOptions}
 		set(definition, "driver", kind)
 		x.volumes[name] = definition

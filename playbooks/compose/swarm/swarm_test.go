@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/require"
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"orch/engine/api"
@@ -103,4 +104,20 @@ func TestPreferenceWithoutLabelName(t *testing.T) {
 	if labels := swarm.Stacks(&cluster)[0].Labels; len(labels) > 0 {
 		t.Errorf("got the labels %v, want none", labels)
 	}
+}
+
+func TestVolumesForEachTaskKeepTheStorageOfTheirDriver(t *testing.T) {
+	archive, err := txtar.ParseFile("testdata/two_stacks.txtar")
+	require.NoError(t, err)
+	perTask := strings.Replace(string(archive.Files[0].Data), `"Source": "cache"`, `"Source": "c-{{.Task.Slot}}"`, 1)
+	var cluster swarm.Cluster
+	require.NoError(t, json.Unmarshal([]byte(perTask), &cluster))
+	var playbooks string
+	for _, s := range swarm.Stacks(&cluster) {
+		p, err := compose.Import(s.Project, compose.Options{})
+		require.NoError(t, err)
+		evaluates(t, p)
+		playbooks += string(p.Text)
+	}
+	require.Regexp(t, `volume\("c-.*task.slot.*, external = True\)`, playbooks)
 }
