@@ -14,6 +14,7 @@ type serviceCounts struct {
 	tasks  map[string]int       // live tasks, by node id
 	slots  map[string]int       // slots, by the node id of their newest task
 	newest map[string]*api.Task // the live task with the highest attempt, by slot id
+	surge  map[string]int       // tasks of surges, by node id; nil until surgeOf has read them
 }
 
 func (p *placer) countsOf(service string) *serviceCounts {
@@ -21,6 +22,23 @@ func (p *placer) countsOf(service string) *serviceCounts {
 		p.services[service] = newServiceCounts(p.cluster.LiveByNode(service), p.cluster.TasksOf(service))
 	}
 	return p.services[service]
+}
+
+// surgeOf returns how many tasks of a service's surges each node has, by node id.
+func (p *placer) surgeOf(service string) map[string]int {
+	counts := p.countsOf(service)
+	if counts.surge == nil {
+		counts.surge = p.cluster.SurgeByNode(service)
+	}
+	return counts.surge
+}
+
+// addSurgeTask counts a task of a surge on a node that was prepared for its request.
+func (p *placer) addSurgeTask(c *candidate, service string) {
+	p.surgeOf(service)[c.Id]++
+	for _, tasks := range c.surgeTasks {
+		*tasks++
+	}
 }
 
 func newServiceCounts(liveByNode map[string]int, tasks []*api.Task) *serviceCounts {

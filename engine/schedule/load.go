@@ -22,6 +22,7 @@ type Cluster interface {
 	TasksOn(node string) []*api.Task
 	LiveByNode(service string) map[string]int
 	LiveOf(service, node string) int
+	SurgeByNode(service string) map[string]int
 	FailuresByNode(service, version string) (failures, hostFaults map[string]int)
 	Version(service, hash string) *api.Version // nil: unknown, takes no room
 	RoomKeeper(slot string) *api.Task          // the ended task that keeps room for the slot, or nil
@@ -52,6 +53,9 @@ type candidate struct {
 	// example in its zone, and then in its rack. All nodes of a domain share one counter, so equal pointers mean the
 	// same domain.
 	domainSlots []*int
+	// surgeTasks counts the tasks of the service's surges in the same domains, and last on the node itself. It is
+	// empty unless the request is for a surge.
+	surgeTasks []*int
 }
 
 // occupant is a task that uses a port, on one address or (empty) on all.
@@ -81,6 +85,7 @@ func (p *placer) prepare(c *candidate, r Request) {
 	c.serviceTasks = counts.tasks[c.Id]
 	c.serviceSlots = counts.slots[c.Id]
 	c.domainSlots = c.domainSlots[:0]
+	c.surgeTasks = c.surgeTasks[:0]
 	if TakesRoom(r.Spec) {
 		p.readReservations(c)
 	}

@@ -76,6 +76,8 @@ func (l listed) LiveByNode(id string) map[string]int {
 
 func (l listed) LiveOf(id, node string) int { return l.LiveByNode(id)[node] }
 
+func (l listed) SurgeByNode(string) map[string]int { return map[string]int{} }
+
 func (l listed) FailuresByNode(id, version string) (failures, hostFaults map[string]int) {
 	l.tasks = l.where(func(t *api.Task) bool { return t.ServiceId == id && t.Version == version })
 	return l.count(func(t *api.Task) bool { return t.Status.GetState() == api.TaskState_TASK_STATE_FAILED }),

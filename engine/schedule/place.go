@@ -85,6 +85,9 @@ func (p *placer) placeBatch(requests []Request, out []Decision, extra ...filter)
 			p.apartNode[r.Apart.Own] = c.Id
 		}
 		p.addTask(c, r.Service.Id, r.Task.Id, r.Spec)
+		if r.spreadsAsSurge() {
+			p.addSurgeTask(c, r.Service.Id)
+		}
 		c.useKeptRoom(r.Task.SlotId)
 		queue.reorder()
 	}

@@ -39,6 +39,8 @@ type Request struct {
 	Apart Apart
 
 	Predecessor Predecessor
+	// InSurge says that the task belongs to a surge, which may take the place of the service's other tasks.
+	InSurge bool
 	// IsMove says that the slot has a task which keeps running until there is room for this one.
 	IsMove bool
 	// RebalanceFrom is the id of the slot's current node, if the task should only get a node that improves the balance.
@@ -61,6 +63,7 @@ func NewRequest(v state.View, stack *api.StackSpec, svc *api.Service, t *api.Tas
 		Networked:        len(v.AttachedTo(svc.Id, t.Version)) > 0,
 		ExternalNetworks: v.ExternalNetworks(svc.Id, t.Version),
 		ExternalVolumes:  v.ExternalVolumes(t),
+		InSurge:          state.SlotRoleOf(v.Slot(t.SlotId)).InSurge(),
 		FailuresAfter:    now.Add(-failureMemory),
 	}
 }
@@ -121,6 +124,9 @@ type Decision struct {
 // node. That excludes the tasks of global services, which have no PinWhy, and slots that keep running elsewhere.
 func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.IsMove }
 
+// spreadsAsSurge reports whether a task has a choice of nodes, and should keep apart from the rest of its surge.
+func (r Request) spreadsAsSurge() bool { return r.InSurge && r.Pin == "" }
+
 // canShareBatch reports whether two requests differ in nothing that a filter or a score depends on.
 func (p *placer) canShareBatch(a, b Request) bool {
 	if a.needsSeveralTries() || b.needsSeveralTries() {
@@ -136,6 +142,7 @@ func (p *placer) canShareBatch(a, b Request) bool {
 	return a.goesFirst() == b.goesFirst() &&
 		a.Service.Id == b.Service.Id &&
 		a.Task.Version == b.Task.Version &&
+		a.InSurge == b.InSurge &&
 		a.Pin == b.Pin &&
 		a.RebalanceFrom == b.RebalanceFrom &&
 		a.AvoidNode == b.AvoidNode &&

@@ -36,7 +36,11 @@ func (p *placer) isLastChoice(c *candidate, r Request) bool {
 // orderByScore returns a queue of the nodes that fit a request.
 func (p *placer) orderByScore(r Request, fit []*candidate) *byScore {
 	queue := &byScore{nodes: fit}
-	if spread := r.Service.Spec.GetPlacement().GetSpread(); len(spread) > 0 && r.Pin == "" {
+	spread := r.Service.Spec.GetPlacement().GetSpread()
+	if r.spreadsAsSurge() {
+		p.countSurge(fit, r.Service.Id, spread)
+	}
+	if len(spread) > 0 && r.Pin == "" {
 		queue.spread = true
 		p.countDomains(fit, r.Service.Id, spread)
 	} else {
@@ -47,26 +51,48 @@ func (p *placer) orderByScore(r Request, fit []*candidate) *byScore {
 
 // countDomains counts the slots of a service in each domain, and sets the domainSlots of the candidates.
 func (p *placer) countDomains(fit []*candidate, service string, spread []string) {
-	counts := map[string]*int{}
-	count := func(name string) *int {
-		if counts[name] == nil {
-			counts[name] = new(int)
-		}
-		return counts[name]
+	countersOf := p.sumByDomain(p.countsOf(service).slots, spread)
+	for _, c := range fit {
+		c.domainSlots = append(c.domainSlots, countersOf(c)...)
 	}
-	paths := p.domains(spread)
-	for node, n := range p.countsOf(service).slots {
-		if c := p.node(node); c != nil && n > 0 {
-			for _, name := range paths[c.index] {
-				*count(name) += n
-			}
+}
+
+// countSurge sets the surgeTasks of the candidates.
+func (p *placer) countSurge(fit []*candidate, service string, spread []string) {
+	byNode := p.surgeOf(service)
+	if len(spread) > 0 { // this reads all nodes
+		countersOf := p.sumByDomain(byNode, spread)
+		for _, c := range fit {
+			c.surgeTasks = countersOf(c)
 		}
 	}
 	for _, c := range fit {
+		c.surgeTasks = append(c.surgeTasks, new(byNode[c.Id]))
+	}
+}
+
+// sumByDomain adds up counts by node id for each domain. It returns a function that gives the counters of a node's
+// domains, which all nodes of a domain share.
+func (p *placer) sumByDomain(byNode map[string]int, spread []string) func(*candidate) []*int {
+	byDomain := map[string]*int{}
+	paths := p.domains(spread)
+	countersOf := func(c *candidate) (counters []*int) {
 		for _, name := range paths[c.index] {
-			c.domainSlots = append(c.domainSlots, count(name))
+			if byDomain[name] == nil {
+				byDomain[name] = new(int)
+			}
+			counters = append(counters, byDomain[name])
+		}
+		return counters
+	}
+	for node, n := range byNode {
+		if c := p.node(node); c != nil && n > 0 {
+			for _, counter := range countersOf(c) {
+				*counter += n
+			}
 		}
 	}
+	return countersOf
 }
 
 // domains returns the names of the domains of each node, such as `"eu"` and `"eu""rack1"`, by candidate.index. Values
@@ -146,6 +172,13 @@ func (q *byScore) Less(i, j int) bool {
 	a, b := q.nodes[i], q.nodes[j]
 	if a.avoided != b.avoided {
 		return b.avoided
+	}
+	// Once a surge is adopted, only its own tasks are left. If the old ones counted as much, two replicas on a and b
+	// could both be replaced on c.
+	for level, tasks := range a.surgeTasks {
+		if other := b.surgeTasks[level]; *tasks != *other {
+			return *tasks < *other
+		}
 	}
 	for level, slots := range a.domainSlots { // zones decide before their racks
 		if other := b.domainSlots[level]; *slots != *other {

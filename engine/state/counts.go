@@ -63,6 +63,18 @@ func (v View) LiveOf(service, node string) int {
 	return v.db.Count(liveTasksByService, service+" "+node)
 }
 
+// SurgeByNode returns how many wanted tasks of a service's surges each node has, by node id. It reads all of the
+// service's tasks.
+func (v View) SurgeByNode(service string) map[string]int {
+	counts := map[string]int{}
+	for _, t := range v.TasksOf(service) {
+		if Wanted(t) && t.NodeId != "" && SlotRoleOf(v.Slot(t.SlotId)).InSurge() {
+			counts[t.NodeId]++
+		}
+	}
+	return counts
+}
+
 // FailuresByNode returns two counts of a version's stored tasks, by node id: those that have failed, and those that
 // can't start because of a fault of their host.
 func (v View) FailuresByNode(service, version string) (failures, hostFaults map[string]int) {

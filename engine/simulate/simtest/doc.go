@@ -147,7 +147,7 @@
 //	placement: constraints, platform, spread, limits, ports, resources, failing nodes:
 //	    constraints_and_eviction platform spread spread_over_two_levels max_per_node host_ports
 //	    ports_of_a_node_come_free placement_refusals failing_node_comes_last local_volume
-//	    external_volume gpus
+//	    external_volume gpus spread_of_a_surge spread_of_a_surge_over_zones
 //	    TestPlaceNeverOversubscribes
 //	tasks on the nodes of another service, which follow it:
 //	    near_another_service near_on_each_node near_with_volumes_and_jobs near_keeps_a_volume
