@@ -26,7 +26,7 @@ func checkLeftovers(all []*HostState) []Finding {
 			user := cmp.Or(l.User, "an unknown user")
 			text := fmt.Sprintf("a separate local cluster of %s runs on it, from `orch run`", user)
 			if !l.Running {
-				text = fmt.Sprintf("a separate local cluster of %s has died on it, and its tasks may still run", user)
+				text = fmt.Sprintf("a separate local cluster of %s has ended on it, but its tasks may still run", user)
 			}
 			// ORCH_HOME is needed, because root's default becomes the data folder of the new node.
 			stop := "ORCH_HOME=" + shellwords.Quote(l.Dir) + " orch down --context local"

@@ -24,13 +24,15 @@ type Host = apiconnect.HostServiceClient
 // ErrNoCluster is returned if this machine has no cluster and no other context is in use.
 var ErrNoCluster = errors.New("no cluster runs here: `orch run PLAYBOOK` starts one")
 
-// ErrDaemonDied is the ErrNoCluster of a machine whose daemon was killed or crashed before it could stop its tasks.
+// ErrDaemonDied is the ErrNoCluster of a machine whose daemon has ended without stopping its tasks. Nothing shows
+// whether it has crashed, or was stopped by a signal or by its supervisor.
 var ErrDaemonDied error = daemonDiedError{}
 
 type daemonDiedError struct{}
 
 func (daemonDiedError) Error() string {
-	return "orch's process on this machine died; its tasks keep running, unless the machine restarted since.\n" +
+	return "orch's process on this machine was stopped or has died; its tasks keep running, unless the machine " +
+		"restarted since.\n" +
 		"Restart it with `orch run -d PLAYBOOK` or `orch engine`, or stop the tasks with `orch down`"
 }
 

@@ -61,7 +61,7 @@ func DaemonLog(dir string) string {
 	return filepath.Join(dir, "engine.log")
 }
 
-// hasStaleSocket reports whether the last daemon died before it had stopped its tasks. It removes the socket last.
+// hasStaleSocket reports whether the last daemon ended before it had stopped its tasks. It removes the socket last.
 func hasStaleSocket(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, socket.Name))
 	return err == nil

@@ -22,7 +22,7 @@ const Name = "orch.sock"
 // Listen creates the socket. The caller must have locked the folder.
 func Listen(dir string) (net.Listener, error) { return unixsocket.Listen("unix", dir, Name) }
 
-// Remove removes the socket of a daemon that has no tasks left. A socket without a daemon means that it died.
+// Remove removes the socket of a daemon that has no tasks left. Without a daemon, it means that tasks may run.
 func Remove(dir string) error {
 	if err := os.Remove(filepath.Join(dir, Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("cannot remove the socket: %w", err)
