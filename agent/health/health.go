@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/lazyregexp"
 )
 
 // Defaults for the zero fields of a check, as in Docker.
@@ -115,7 +116,24 @@ func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, whe
 		return Warning{}, fmt.Errorf("GET %s: %s: it redirects to %s; check another path, or accept redirects "+
 			"with status = range(200, 400)", where, res.Status, firstLine(to))
 	}
+	if htmlStart.MatchString(body) {
+		return Warning{}, fmt.Errorf("GET %s: %s: %s", where, res.Status, describePage(body))
+	}
 	return Warning{}, fmt.Errorf("GET %s: %s: %s", where, res.Status, firstLine(body))
+}
+
+var (
+	htmlStart = lazyregexp.New(`(?i)^\s*<(!doctype html|html)`)
+	htmlTitle = lazyregexp.New(`(?is)<title[^>]*>(.*?)</title>`)
+)
+
+// describePage says what the start of an HTML page is about. Its first line is the same for all pages.
+func describePage(start string) string {
+	match := htmlTitle.FindStringSubmatch(start)
+	if match == nil || firstLine(match[1]) == "" {
+		return "an HTML page"
+	}
+	return "a page with the title " + firstLine(match[1])
 }
 
 // ellipsis marks each cut in a task's text, so that the part of a secret before it is concealed. See task.Ellipsis.

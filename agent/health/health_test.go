@@ -228,6 +228,23 @@ func TestProbeAcceptsSeveralStatuses(t *testing.T) {
 		"check another path, or accept redirects with status = range(200, 400)")
 }
 
+func TestAFailedProbeQuotesTheTitleOfAPage(t *testing.T) {
+	for body, want := range map[string]string{
+		"no database\nmore": "no database",
+		"<!DOCTYPE html>\n<html>\n<head>\n<title>\nDatabase Error\n</title>": "a page with the title Database Error",
+		"<html><title>" + strings.Repeat("long ", 200) + "</title>":          "an HTML page",
+	} {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, body, http.StatusInternalServerError)
+		}))
+		defer s.Close()
+		at := netip.MustParseAddrPort(s.Listener.Addr().String())
+		c := &api.HealthCheck{Type: api.HealthHTTP, Port: uint32(at.Port()), HttpPath: "/"}
+		err := errorOf(t.Context(), c, Target{Address: at.Addr().String()})
+		require.EqualError(t, err, "GET "+s.URL+"/: 500 Internal Server Error: "+want)
+	}
+}
+
 func TestATimeoutIsToldFromAFailure(t *testing.T) {
 	for _, kind := range []string{api.HealthHTTP, api.HealthTCP, api.HealthCmd} {
 		synctest.Test(t, func(t *testing.T) {
