@@ -40,6 +40,8 @@ type serviceLines struct {
 	crashed   bool            // a task of this service has failed
 	seen      map[string]bool // the states, failures and gists that were printed
 
+	endsWithRestart bool // the last line was about a restart
+
 	gist      string // of the current status, whether or not that was printed
 	gistSince time.Time
 }
@@ -117,6 +119,7 @@ func (l *serviceLines) nextRestartLine(svc *api.ServiceStatus) string {
 		return ""
 	}
 	l.crashed = true
+	l.endsWithRestart = true
 	l.seen[failure] = true
 	line := svc.Name + ": restarting"
 	if !l.hasJustSaid(term.Line(svc.LastFailure)) { // a rollout reports a failure before the slot restarts
@@ -148,6 +151,10 @@ func (p *progressLines) nextStatusLine(s verdict.Standing, svc verdict.ServiceSt
 	isGoingForward := s.Stack.Phase == api.PhaseForward && isReleaseOpen(s)
 	if svc.Activity == api.OutcomeRolledBack && isGoingForward && now.Sub(l.gistSince) < reasonInterval {
 		return "" // the release is likely to turn around, and the line about that comes first
+	}
+	hasRecovered := !svc.LacksTasks() && now.Sub(l.gistSince) >= lastingReason
+	if l.endsWithRestart && hasRecovered {
+		return l.record(line, now) // even if it is a repeat, because "restarting" must not stay the last word
 	}
 	if p.crashed && l.seen[l.gist] {
 		return "" // a service that waits for one in a crash loop would repeat its lines with each attempt
@@ -189,6 +196,7 @@ func isTryingToStart(svc verdict.ServiceStanding) bool {
 func (l *serviceLines) record(line statusLine, now time.Time) string {
 	l.last = line
 	l.printedAt = now
+	l.endsWithRestart = false
 	l.seen[line.state] = true
 	l.seen[l.gist] = true
 	return line.text

@@ -73,6 +73,20 @@ func TestNewsAfterACrash(t *testing.T) {
 	}, p.lines)
 }
 
+func TestAServiceThatHasRestartedSaysAgainWhatItWaitsFor(t *testing.T) {
+	watched := web(api.ServiceUpdating, "watching the new version", "")
+	watched.Ready = 1
+	p := &transcript{}
+	p.lasts(5, watched)
+	p.lasts(2, web("waiting", "killed; restarts in a moment", "killed"))
+	p.lasts(60, watched)
+	require.Equal(t, []string{
+		"web: updating (0 of 1 replaced): watching the new version",
+		"web: restarting: killed (repeats are not shown)",
+		"web: updating (0 of 1 replaced): watching the new version",
+	}, p.lines)
+}
+
 // The rollout, the restart and the rollback each report a failed task. A client may see any of these statuses.
 func TestAFailedUpdatePrintsItsCauseOnce(t *testing.T) {
 	const cause = "no config; exited with code 3"
