@@ -8,6 +8,11 @@ They only control requests through routes and published ports. Other services on
 networks reach both versions.
 """
 
+# The kinds of parameters, each with its types and its description.
+_DURATION = (["string", "time.duration"], 'a duration such as "30s"')
+_COUNT = (["int", "NoneType"], "a number of requests")
+_FRACTION = (["int", "float"], "a fraction such as 0.01")
+
 def guarded(r, weights = [5, 20, 40], patience = "15s", enough = 100, standby = "30s", error_rate = 0.01):
     """Gives the new version more and more requests, and rolls back as soon as it clearly fails more of them.
 
@@ -24,8 +29,14 @@ def guarded(r, weights = [5, 20, 40], patience = "15s", enough = 100, standby = 
         still watched. A rollback then only switches traffic.
       error_rate: how much higher the fraction of failed requests may be.
     """
-    if weights != sorted(weights):
-        return r.fail("rollback", "weights must increase, unlike %s" % weights)
+    mistake = _mistake_in_weights(weights) or _mistake_in_types(
+        patience = (patience, _DURATION),
+        standby = (standby, _DURATION),
+        enough = (enough, _COUNT),
+        error_rate = (error_rate, _FRACTION),
+    )
+    if mistake:
+        return r.fail("rollback", mistake)
     for duration in (patience, standby):
         time.parse_duration(duration)  # a mistake must show before any traffic moves
     r.traffic(new = 0)
@@ -70,8 +81,9 @@ def weighted_canary(
       promote: whether to wait for `orch rollout promote` before the final step.
       standby: how long the old tasks keep running after the final step; see guarded.
     """
-    if weights != sorted(weights):
-        return r.fail("rollback", "weights must increase, unlike %s" % weights)
+    mistake = _mistake_in_weights(weights) or _mistake_in_types(standby = (standby, _DURATION))
+    if mistake:
+        return r.fail("rollback", mistake)
     time.parse_duration(standby)  # a mistake must show before any traffic moves
     comparison = probe.compare(error_rate = error_rate, p90 = p90, window = interval, least = least)
     isolated = r.traffic(new = 0)
@@ -158,6 +170,24 @@ def dark_launch(
     if not dropped.ok:
         return r.fail("rollback", dropped.reason)
     return r.fail("rollback", "the new version passed its dark launch")
+
+def _mistake_in_weights(weights):
+    """Returns what is wrong with the weights of a strategy, or ""."""
+    is_list = type(weights) in ("list", "tuple", "range")
+    if not is_list or not all([type(weight) in ("int", "float") for weight in weights]):
+        return "weights must be a list of percentages such as [5, 20, 40], not %r" % (weights,)
+    if not all([1 <= weight and weight <= 100 for weight in weights]):
+        return "weights must be percentages from 1 to 100, unlike %s" % (weights,)
+    if list(weights) != sorted(weights):
+        return "weights must increase, unlike %s" % (weights,)
+    return ""
+
+def _mistake_in_types(**parameters):
+    """Returns which parameter has the wrong type, or "". Each is given as a pair of its value and its kind."""
+    for name, (value, (types, description)) in parameters.items():
+        if type(value) not in types:
+            return "%s must be %s, not %r" % (name, description, value)
+    return ""
 
 def _shift_traffic(r, surge, percent):
     """Scales a surge to a percentage of the replicas, sends it that share of the requests, and returns the result."""

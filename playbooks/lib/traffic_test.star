@@ -99,6 +99,18 @@ def test_guarded_takes_increasing_weights(t):
     t.eq(guard(t, 50, {"weights": [50, 10]}).reason("web"), "weights must increase, unlike [50, 10]")
     t.eq(steps(guard(t, 50, {"standby": "soon"})) + steps(guard(t, 50, {"patience": "some"})), [])
 
+def test_guarded_names_a_wrong_parameter_before_it_begins(t):
+    for how, want in (
+        ({"weights": 5}, "weights must be a list of percentages such as [5, 20, 40], not 5"),
+        ({"weights": ["5%"]}, 'weights must be a list of percentages such as [5, 20, 40], not ["5%"]'),
+        ({"weights": [0.5]}, "weights must be percentages from 1 to 100, unlike [0.5]"),
+        ({"patience": 15}, 'patience must be a duration such as "30s", not 15'),
+        ({"enough": "many"}, 'enough must be a number of requests, not "many"'),
+        ({"error_rate": "1%"}, 'error_rate must be a fraction such as 0.01, not "1%"'),
+    ):
+        s = guard(t, 50, how)
+        t.eq((s.reason("web"), steps(s)), (want, []))
+
 def test_guarded_warns_that_connections_show_no_errors(t):
     params = {"strategy": "guarded", "protocol": "tcp"}
     t.contains(t.plan("testdata/traffic.star", params).warnings[0], "never sees an HTTP error")
