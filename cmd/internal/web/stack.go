@@ -36,6 +36,7 @@ func (s *session) stack(name string) content {
 			volumes = stackVolumes(name, listed)
 		}
 		head := stackHeading(cs, st)
+		refresh.loadStandings(ctx, s.client, st)
 		refreshButton, refreshNotice := refresh.button(ctx, s.client, cs, st)
 		head.Buttons = append(head.Buttons, refreshButton...)
 		items := []*tree.Element{head.element(), stackVerdict(cs, st), refreshNotice}
@@ -46,7 +47,7 @@ func (s *session) stack(name string) content {
 			n.Comparison = canaries.compare(ctx, s.client, svc.Rollout)
 			items = append(items, n.element("rollout:"+id))
 		}
-		items = append(items, stackServices(st), s.stackRoutes(ctx, cs, st))
+		items = append(items, stackServices(st, refresh.outdatedNotes()), s.stackRoutes(ctx, cs, st))
 		var dependencies *tree.Element
 		if g := graphOf(st, releases.newest); len(g.Boxes) > 0 {
 			dependencies = card{Title: "Dependencies"}.element("dependencies", element("graph", "graph", g))
@@ -93,11 +94,12 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	return h
 }
 
-func stackServices(st *api.StackStatus) *tree.Element {
+// stackServices returns the table of a stack's services. imageNotes has remarks on their images, by name.
+func stackServices(st *api.StackStatus, imageNotes map[string]string) *tree.Element {
 	var rows, jobs []row
 	for _, svc := range st.Services {
 		state := cell{State: serviceBadge(st, svc), Note: serviceNote(st, svc)}
-		image := cell{Text: serviceImage(svc, spec.ShortImage), IsCode: true}
+		image := cell{Text: serviceImage(svc, spec.ShortImage), IsCode: true, Note: imageNotes[svc.Name]}
 		if svc.Image == "" {
 			image = cell{Note: svc.Runtime}
 		}

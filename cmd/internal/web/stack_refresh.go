@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,31 @@ type stackRefresh struct {
 	preview   recent[api.ApplyResponse]
 }
 
+// loadStandings updates which images of a stack are outdated. The other methods rely on it.
+func (p *stackRefresh) loadStandings(ctx context.Context, c clients.Cluster, st *api.StackStatus) {
+	list := clients.Bind(c.ListImageStandings, &api.ListImageStandingsRequest{Stack: st.Stack})
+	p.standings.refresh(ctx, fmt.Sprint(st.Release, st.Outcome), releasesEvery, list)
+}
+
+// outdatedNotes returns a note for each service that runs an outdated image, by name.
+func (p *stackRefresh) outdatedNotes() map[string]string {
+	notes := map[string]string{}
+	for _, s := range p.standings.response.GetImages() {
+		if s.State != api.ImageOutdated {
+			continue
+		}
+		for _, program := range s.Services {
+			service, sidecar, isSidecar := strings.Cut(program, "/")
+			if isSidecar {
+				notes[service] = cmp.Or(notes[service], "sidecar "+sidecar+" has a newer image")
+			} else {
+				notes[service] = "outdated: its tag has a newer image"
+			}
+		}
+	}
+	return notes
+}
+
 // button returns the button that installs a stack's newer images, or none if there are none or the operator may not. If
 // the cluster would refuse them, it returns a notice instead.
 func (p *stackRefresh) button(
@@ -37,9 +63,6 @@ func (p *stackRefresh) button(
 	if !isRefreshable || !cs.may("refresh", st.Stack) {
 		return nil, nil
 	}
-	release := fmt.Sprint(st.Release, st.Outcome)
-	list := clients.Bind(c.ListImageStandings, &api.ListImageStandingsRequest{Stack: st.Stack})
-	p.standings.refresh(ctx, release, releasesEvery, list)
 	images := newerImages(p.standings.response.GetImages()) // none if the engines are too old to know
 	if len(images) == 0 {
 		return nil, nil
@@ -49,7 +72,7 @@ func (p *stackRefresh) button(
 		life = releasesEvery
 	}
 	dryRun := clients.Bind(c.RefreshStack, &api.RefreshStackRequest{Stack: st.Stack, Images: images, DryRun: true})
-	p.preview.refresh(ctx, fmt.Sprint(release, images), life, dryRun)
+	p.preview.refresh(ctx, fmt.Sprint(st.Release, st.Outcome, images), life, dryRun)
 	switch {
 	case connect.CodeOf(p.preview.err) == connect.CodePermissionDenied:
 		return nil, nil // the operator lacks a grant for the stack

@@ -30,7 +30,7 @@ func (c *refreshCluster) ListImageStandings(
 	context.Context, *connect.Request[api.ListImageStandingsRequest],
 ) (*connect.Response[api.ListImageStandingsResponse], error) {
 	return connect.NewResponse(&api.ListImageStandingsResponse{Images: []*api.ImageStanding{
-		{Stack: "shop", Image: "db:1", State: c.state, NewerDigest: "sha256:2"},
+		{Stack: "shop", Image: "db:1", Services: []string{"web"}, State: c.state, NewerDigest: "sha256:2"},
 	}}), nil
 }
 
@@ -52,17 +52,19 @@ func TestRefreshIsOfferedForOutdatedImages(t *testing.T) {
 	}{
 		"outdated": {func(stackPage, *refreshCluster) {},
 			[]string{"Refresh images", "updates db", "Installs db:1@sha256:2", "db writes to volume shop/data"}},
-		"current": {func(_ stackPage, c *refreshCluster) { c.state = api.ImageCurrent }, []string{"!Refresh images"}},
+		"current": {func(_ stackPage, c *refreshCluster) { c.state = api.ImageCurrent },
+			[]string{"!Refresh images", "!outdated"}},
 		"stopped": {func(p stackPage, _ *refreshCluster) { p.cs.stacks[0].Stopped = true },
 			[]string{"!Refresh images"}},
 		"another team": {func(p stackPage, _ *refreshCluster) { p.cs.info.Stacks = []string{"blog"} },
-			[]string{"!Refresh images"}},
+			[]string{"!Refresh images", "outdated: its tag has a newer image"}},
 		"refused": {func(_ stackPage, c *refreshCluster) { c.refusal = errors.New("no platform") },
 			[]string{"!Refresh images", "no platform"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newStackPage(t)
 			p.cs.stacks[0].Outcome = api.OutcomeSucceeded
+			p.cs.stacks[0].Services[1].Image = "db:1"
 			cluster := &refreshCluster{stackCluster: p.client, state: api.ImageOutdated}
 			c.change(p, cluster)
 			p.has(p.openWith(cluster, "/stack/shop")(), c.want...)

@@ -184,7 +184,7 @@ func TestStackView(t *testing.T) {
 	st := p.cs.stacks[0]
 	web := st.Services[1]
 	web.State, web.Rollout = api.ServiceUpdating, &api.Rollout{FromVersion: "a", ToVersion: "b"}
-	p.has(stackServices(st).Render(), "rolling out: 0 of 1 updated")
+	p.has(stackServices(st, nil).Render(), "rolling out: 0 of 1 updated")
 	web.Rollout = nil
 
 	st.Failed, st.Outcome, st.Reason = true, api.OutcomeFailed, "no such image"

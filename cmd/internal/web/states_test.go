@@ -16,7 +16,7 @@ func TestStatesDuringACanary(t *testing.T) {
 	svc.Want, svc.Ready = 3, 3
 	svc.State, svc.Image, svc.Reason = api.ServiceUpdating, "web:2", "waits for an operator: orch rollout promote"
 	require.Equal(t, warn, stackBadge(st).Tone)
-	text := stackServices(st).Render()
+	text := stackServices(st, nil).Render()
 	require.Contains(t, text, "badge warn")
 	require.Contains(t, text, "web:1 → 2")
 	require.NotContains(t, text, "orch rollout")
