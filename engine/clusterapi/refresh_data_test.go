@@ -97,6 +97,20 @@ func TestARefreshWarnsOfDataWithoutARecentBackup(t *testing.T) {
 	require.Equal(t, d.View().BackupsOf("s/data")[0].Id, d.View().Release("s", r.Release).Refresh.Backups[0].Id)
 }
 
+func TestARefreshWarnsOfAWritableHostFolder(t *testing.T) {
+	d := newRefreshDesk(t)
+	db := spec.Find(d.playbook.Services, "db")
+	db.Task.Mounts = []*api.Mount{
+		{Type: api.MountBind, Source: "/srv/db", Target: "/data"},
+		{Type: api.MountBind, Source: "/srv/config", Target: "/config", ReadOnly: true},
+	}
+	db.Update.Order = api.OrderStopFirst
+	d.redeploy()
+	d.push("db:1", 2)
+	require.Equal(t, []string{"warning: db writes to the host folder /srv/db, which orch can't back up. " +
+		"A rollback doesn't undo what the new image writes: copy the folder first."}, d.refresh().Warnings)
+}
+
 // The new image marks the data, so that the old one doesn't start on it.
 func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 	const oldImage, newImage = "db:1@sha256:1", "db:1@sha256:2"
@@ -147,6 +161,13 @@ func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 			}
 			require.Contains(t, events(), restore)
 			require.Contains(t, d.doctor(), restore)
+
+			if c.broken[0] == newImage { // its rollback has paused
+				require.NoError(t, d.world.Signal("s/db", api.SignalResume))
+				require.NoError(t, d.world.Advance(5*time.Second))
+				require.Contains(t, d.doctor(), restore)
+				require.NoError(t, d.world.Advance(time.Hour))
+			}
 
 			require.NoError(t, d.world.SetStack("s", api.StackStop))
 			d.settle()

@@ -21,7 +21,17 @@ const relapseTime = 10 * time.Minute
 // MayNeedRestore reports whether RestoreAdvice may have anything to say about a stack, and so needs its releases.
 func MayNeedRestore(s *api.StackStatus) bool {
 	isRunning := !s.Stopped && !s.Removed
-	return isRunning && s.Outcome != api.OutcomeSucceeded && OfStack(s).NeedsOperator()
+	if !isRunning || s.Outcome == api.OutcomeSucceeded {
+		return false
+	}
+	// A rollback may wait for minutes for an old image that keeps failing, and does so again after each resume.
+	v := OfStack(s)
+	isRollbackBlocked := v.Change.State == api.ChangeBlocked && slices.ContainsFunc(s.Services, isRollingBack)
+	return v.NeedsOperator() || isRollbackBlocked
+}
+
+func isRollingBack(svc *api.ServiceStatus) bool {
+	return svc.Rollout.GetPhase() == api.PhaseRollback && svc.Rollout.Outcome == ""
 }
 
 // RestoreAdvice returns how to get a stack back to its old images and data after its newest release, a refresh with

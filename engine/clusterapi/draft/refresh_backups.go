@@ -20,6 +20,8 @@ const (
 	newBackupAge = 5 * time.Minute
 )
 
+const rollbackRisk = "A rollback doesn't undo what the new image writes"
+
 // findRecentBackups returns the recent backups of the volumes that the services of a refresh write to. It says how old
 // they are, and warns about each volume that has none.
 func (d *Draft) findRecentBackups(v state.View, now time.Time) (recent []*api.RefreshBackup) {
@@ -32,11 +34,16 @@ func (d *Draft) findRecentBackups(v state.View, now time.Time) (recent []*api.Re
 		if i < 0 || isDone[row.Id] {
 			continue
 		}
-		if row.InTrash() || row.Kind == api.VolumeFolder {
-			continue // no task uses the first, and orch can't back up the second
+		if row.InTrash() {
+			continue // no task uses it
 		}
 		isDone[row.Id] = true
 		writer := d.refreshPlan.services[i]
+		if row.Kind == api.VolumeFolder {
+			d.warnf("warning: %s writes to the host folder %s, which orch can't back up. %s: copy the folder first.",
+				writer, spec.Shown(row.Name()), rollbackRisk)
+			continue
+		}
 		backups := newestOfEachCopy(v.BackupsOf(row.Id))
 		// A backup that a wrong clock has dated far in the future may be of any age.
 		isOld := func(b *api.Backup) bool { return now.Sub(b.TakenAt.AsTime()).Abs() > recentBackupAge }
@@ -81,13 +88,12 @@ func (d *Draft) noteAgeOfBackups(writer string, row *api.Volume, backups []*api.
 }
 
 func (d *Draft) warnOfMissingBackup(writer string, row *api.Volume) {
-	const risk = "A rollback doesn't undo what the new image writes"
 	isItsBackup := func(vol *api.VolumeSpec) bool { return vol.Backup != nil && spec.MayName(vol.Name, row.Name()) }
 	if !slices.ContainsFunc(d.Release.Spec.Volumes, isItsBackup) {
 		d.warnf("warning: %s writes to volume %s, which has no backups. %s: %s.",
-			writer, row.Id, risk, spec.HowToDeclareBackups(d.Release.Spec))
+			writer, row.Id, rollbackRisk, spec.HowToDeclareBackups(d.Release.Spec))
 		return
 	}
 	d.warnf("warning: %s writes to volume %s, which has no backup from the last %s. %s: run `orch backup run %s` "+
-		"first.", writer, row.Id, span.Format(recentBackupAge), risk, shellwords.Quote(row.Id))
+		"first.", writer, row.Id, span.Format(recentBackupAge), rollbackRisk, shellwords.Quote(row.Id))
 }
