@@ -63,7 +63,8 @@ func (s *Server) regression(ctx context.Context, v state.View, svc *api.Service)
 		return nil
 	}
 	problem := &api.ServiceProblem{
-		Service: svc.Name, Code: api.SymptomRequestsFailing, Text: rollout.RegressionText(found),
+		Service: svc.Name, Code: api.SymptomRequestsFailing,
+		Text:   rollout.RegressionText(v.Release(svc.Stack, r.Release), found),
 		Advice: status.FailureAdvice(v, svc, time.Now()),
 	}
 	// Something else may have failed for a while, such as the network. A rollback would then only restart the tasks.

@@ -17,8 +17,8 @@ func (s *summary) habitProblem(symptoms []*api.Symptom) *api.ServiceProblem {
 	largest := slices.MaxFunc(symptoms, func(a, b *api.Symptom) int { return cmp.Compare(a.Count, b.Count) })
 	p := &api.ServiceProblem{
 		Service: s.svc.Name, Code: largest.Kind, Note: true, Since: earliestStart(symptoms),
-		Text: fmt.Sprintf("%d of the last %d requests through one node %s",
-			largest.Count, largest.Requests, largest.Text),
+		Text: fmt.Sprintf("%d of the last %d requests through %s %s",
+			largest.Count, largest.Requests, s.nodeThatReports(largest), largest.Text),
 	}
 	if len(symptoms) > 1 {
 		p.Text += fmt.Sprintf("; %d nodes see such a change", len(symptoms))
@@ -31,4 +31,14 @@ func (s *summary) habitProblem(symptoms []*api.Symptom) *api.ServiceProblem {
 		p.Advice = "open the site to see whether it works, as a crawler can cause this too; if it doesn't, " + advice
 	}
 	return p
+}
+
+// nodeThatReports returns the name of the node that has one of the service's symptoms among its facts.
+func (s *summary) nodeThatReports(symptom *api.Symptom) string {
+	for _, n := range s.view.NodesWithSymptoms(s.svc.Id) {
+		if slices.Contains(n.Facts.Symptoms, symptom) {
+			return n.Name
+		}
+	}
+	return "one node"
 }

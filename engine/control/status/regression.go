@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/state"
 )
 
@@ -33,8 +34,12 @@ func (s *summary) withFailingRelease(all []*api.ServiceProblem) []*api.ServicePr
 		return all
 	}
 	found := s.svc.Failing
-	text := fmt.Sprintf("the new version failed %d of %d requests, and hasn't been seen to recover",
-		found.Failed, found.Requests)
+	subject := "the new version"
+	if rollout.IsRestart(s.view.Release(s.svc.Stack, s.view.Rollout(s.svc.RolloutId).GetRelease())) {
+		subject = "the restarted service"
+	}
+	text := fmt.Sprintf("%s failed %d of %d requests, and hasn't been seen to recover",
+		subject, found.Failed, found.Requests)
 	if found.LastFailure != "" {
 		text += ": " + found.LastFailure
 	}

@@ -85,7 +85,7 @@ func TestSymptoms(t *testing.T) {
 		"one kill":                   {[]*api.Symptom{killed(1)}, "note: out of memory in web.1 … 1 process,"},
 		"many kills":                 {[]*api.Symptom{killed(3)}, "out of memory in web.1 … 3 processes"},
 		"slow": {[]*api.Symptom{slow(12), slow(30)},
-			"note: 30 of the last 30 requests through one node were slow; 2 nodes … `orch top app`"},
+			"note: 30 of the last 30 requests through a were slow; 2 nodes … `orch top app`"},
 		"slow and failing":          {[]*api.Symptom{slow(12), failing(0)}, "95 of the last 100 requests through a"},
 		"its task is gone":          {[]*api.Symptom{closed("3#1")}, ""},
 		"its tasks are new":         {[]*api.Symptom{failing(time.Hour)}, ""},

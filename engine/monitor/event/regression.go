@@ -18,7 +18,8 @@ func regressionEvents(before, after *api.Release) (events []*api.Event) {
 		events = append(events, &api.Event{
 			Scope: api.ScopeStack, Type: api.ReleaseRegressed, Stack: after.Stack, Service: mark.Service,
 			Release: after.Number, Source: state.OwnSource(after), Fix: advice, Routine: mark.AnnouncedBy != "",
-			Message: fmt.Sprintf("release %d: %s. To fix it: %s", after.Number, rollout.RegressionText(mark), advice),
+			Message: fmt.Sprintf("release %d: %s. To fix it: %s",
+				after.Number, rollout.RegressionText(after, mark), advice),
 		})
 	}
 	return events
