@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -126,7 +128,8 @@ func (a *Agent) facts() *api.NodeFacts {
 		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms,
 		FilledFolders: a.volumes.FilledFolders(), Shortages: shortages, Limits: limits,
 	}
-	f.Executable, _ = os.Executable() // it is only displayed, so it may be missing
+	f.Executable, _ = executable() // it is only displayed, so it may be empty
+	f.ExecutableMissing = isMissing(f.Executable)
 	f.Gpus = gpus()
 	a.plane.Describe(f)
 	if a.cfg.Trust != nil {
@@ -137,6 +140,16 @@ func (a *Agent) facts() *api.NodeFacts {
 		f.Memory = int64(info.Totalram) * int64(info.Unit)
 	}
 	return f
+}
+
+// executable returns the path from which orch was started. The kernel's answer would follow the file if it is renamed,
+// as when an operator keeps the old version beside a new one.
+var executable = sync.OnceValues(os.Executable)
+
+// isMissing reports whether a path is known, and it is certain that it has no file.
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return path != "" && errors.Is(err, os.ErrNotExist)
 }
 
 // cpus returns how many CPUs the agent may use now. A virtual machine can get more while it runs, which

@@ -56,6 +56,14 @@ func TestFactsDontWaitForRestic(t *testing.T) {
 	require.Equal(t, "0.14.0", a.facts().Restic, "restic was still running, and hadn't timed out")
 }
 
+func TestADeletedBinaryIsMissing(t *testing.T) {
+	self, err := executable()
+	require.NoError(t, err)
+	require.False(t, isMissing(self))
+	require.False(t, isMissing(""))
+	require.True(t, isMissing(t.TempDir()+"/orch"))
+}
+
 func TestCPUsAreCountedAgain(t *testing.T) {
 	var all, one unix.CPUSet
 	require.NoError(t, unix.SchedGetaffinity(os.Getpid(), &all))

@@ -45,7 +45,9 @@ func (r review) isDueAfter(last review, ended *api.HostPoint, hasShortages bool)
 }
 
 func isEquallyFull(a, b space.Disk) bool {
-	return a.Path == b.Path && a.IsNearlyFull() == b.IsNearlyFull() && a.LacksInodes() == b.LacksInodes()
+	isFull := func(d space.Disk) bool { return d.Free < api.FullDiskBytes }
+	hasSameSpace := a.IsNearlyFull() == b.IsNearlyFull() && isFull(a) == isFull(b)
+	return a.Path == b.Path && hasSameSpace && a.LacksInodes() == b.LacksInodes()
 }
 
 // hasSimilarUse reports whether two states of a disk differ by less than a hundredth of it.

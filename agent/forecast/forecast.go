@@ -80,7 +80,8 @@ func (ev *Evidence) startOfHour(step int) time.Time {
 // Each report is an entry in the engines' log, so figures that have hardly changed are kept.
 func IsOutdated(reported, found []*api.Shortage) bool {
 	return !slices.EqualFunc(reported, found, func(old, s *api.Shortage) bool {
-		isSameNews := old.NearlyFull == s.NearlyFull && (old.EndsAt == nil) == (s.EndsAt == nil)
+		isEquallyFull := old.NearlyFull == s.NearlyFull && old.IsExhausted() == s.IsExhausted()
+		isSameNews := isEquallyFull && (old.EndsAt == nil) == (s.EndsAt == nil)
 		hasSameUse := old.Total == s.Total && max(old.Used, s.Used)-min(old.Used, s.Used) < s.Total/100
 		isRecent := s.MeasuredAt.AsTime().Sub(old.MeasuredAt.AsTime()).Abs() < time.Hour
 		isSameShortage := isSameResource(old, s) && hasSameCulprit(old, s)

@@ -1351,11 +1351,12 @@ type NodeFacts struct {
 	Restic     string     `protobuf:"bytes,18,opt,name=restic,proto3" json:"restic,omitempty"`     // its version, such as "0.14.0"; empty: the host has none
 	Symptoms   []*Symptom `protobuf:"bytes,19,rep,name=symptoms,proto3" json:"symptoms,omitempty"` // sorted by service
 	// The folders that tasks mount read-only and that have had files on this node, each as its FolderHash, sorted.
-	FilledFolders []uint64    `protobuf:"fixed64,20,rep,packed,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
-	Shortages     []*Shortage `protobuf:"bytes,21,rep,name=shortages,proto3" json:"shortages,omitempty"`
-	Limits        []*Limit    `protobuf:"bytes,22,rep,name=limits,proto3" json:"limits,omitempty"` // those of the whole host that it is close to
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FilledFolders     []uint64    `protobuf:"fixed64,20,rep,packed,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
+	Shortages         []*Shortage `protobuf:"bytes,21,rep,name=shortages,proto3" json:"shortages,omitempty"`
+	Limits            []*Limit    `protobuf:"bytes,22,rep,name=limits,proto3" json:"limits,omitempty"`                                                 // those of the whole host that it is close to
+	ExecutableMissing bool        `protobuf:"varint,23,opt,name=executable_missing,json=executableMissing,proto3" json:"executable_missing,omitempty"` // no file is at the path of `executable` any more
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *NodeFacts) Reset() {
@@ -1540,6 +1541,13 @@ func (x *NodeFacts) GetLimits() []*Limit {
 		return x.Limits
 	}
 	return nil
+}
+
+func (x *NodeFacts) GetExecutableMissing() bool {
+	if x != nil {
+		return x.ExecutableMissing
+	}
+	return false
 }
 
 // PlaneFacts describes a host's data plane and whether it supports networks across hosts.
@@ -7248,7 +7256,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\brepeated\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\brepeated\"I\n" +
 	"\rPublicAddress\x12\x18\n" +
 	"\x04host\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04host\x12\x1e\n" +
-	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xc2\x06\n" +
+	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xfb\x06\n" +
 	"\tNodeFacts\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
 	"\x02os\x18\x02 \x01(\tR\x02os\x12\x12\n" +
@@ -7276,7 +7284,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\bsymptoms\x18\x13 \x03(\v2\x10.orch.v1.SymptomB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\bsymptoms\x12/\n" +
 	"\x0efilled_folders\x18\x14 \x03(\x06B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\rfilledFolders\x129\n" +
 	"\tshortages\x18\x15 \x03(\v2\x11.orch.v1.ShortageB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\tshortages\x120\n" +
-	"\x06limits\x18\x16 \x03(\v2\x0e.orch.v1.LimitB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06limitsB\a\n" +
+	"\x06limits\x18\x16 \x03(\v2\x0e.orch.v1.LimitB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06limits\x127\n" +
+	"\x12executable_missing\x18\x17 \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x11executableMissingB\a\n" +
 	"\x05_gpus\"\x9d\x03\n" +
 	"\n" +
 	"PlaneFacts\x12\x14\n" +

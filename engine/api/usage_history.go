@@ -52,3 +52,14 @@ func (p *VersionPoint) AddLatency(firstBucket uint32, counts []uint64) {
 		p.Latency[offset+i] += n
 	}
 }
+
+// FullDiskBytes is the free space below which a disk counts as full, and not just as nearly full.
+const FullDiskBytes = 1 << 20
+
+// IsExhausted reports whether a disk has no space or no inodes left.
+func (s *Shortage) IsExhausted() bool {
+	if s.Resource == ResourceInodes {
+		return s.NearlyFull && s.Used >= s.Total
+	}
+	return s.NearlyFull && s.Used+FullDiskBytes > s.Total
+}

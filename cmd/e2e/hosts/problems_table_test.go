@@ -255,7 +255,7 @@ var faults = []fault{
 			f.activate()
 		},
 		inject: runs("! cat /dev/zero >/var/lib/orch/filler"), heal: runs("rm /var/lib/orch/filler"),
-		code: "disk_full", cause: "the disk of /var/lib/orch is nearly full", first: raised,
+		code: "disk_full", cause: "the disk of /var/lib/orch is full", first: raised,
 	},
 	{
 		name: "docker-read-only", round: ofReadOnly, on: spare, mayRepeat: true,

@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 	"orch/internal/imagearchive"
 	"orch/internal/span"
 )
@@ -57,7 +58,8 @@ if images are outdated.`,
 		if err := standingTable(r.Images).Print(cmd, output); err != nil {
 			return err
 		}
-		fmt.Fprint(cmd.ErrOrStderr(), standingNotes(r.Images, time.Now()))
+		reader, _ := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{}) // nil counts as an admin
+		fmt.Fprint(cmd.ErrOrStderr(), standingNotes(r.Images, reader, time.Now()))
 		return nil
 	})
 	cli.OutputFlag(cmd, &output)
@@ -79,7 +81,7 @@ func standingTable(all []*api.ImageStanding) *cli.Table {
 }
 
 // standingNotes returns the remarks on images, each once however many images share it, and then the advice.
-func standingNotes(all []*api.ImageStanding, now time.Time) string {
+func standingNotes(all []*api.ImageStanding, reader *api.InfoResponse, now time.Time) string {
 	var remarks []string
 	subjects := map[string][]string{}
 	for _, s := range all {
@@ -97,7 +99,7 @@ func standingNotes(all []*api.ImageStanding, now time.Time) string {
 		notes.WriteString(term.Paragraph(term.Line(strings.Join(subjects[remark], ", ")+": "+remark), 80))
 	}
 	for _, line := range render.RefreshAdvice(all) {
-		notes.WriteString(line + "\n")
+		notes.WriteString(problem.AdviceFor(reader, line, "") + "\n") // the command names its stack
 	}
 	return notes.String()
 }

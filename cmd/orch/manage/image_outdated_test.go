@@ -31,7 +31,7 @@ func TestNotesOnImages(t *testing.T) {
 			FailingSince: daysAgo(4), Reason: "it says 404",
 		},
 		{Stack: "wiki", Image: "e:1", Services: []string{"e"}, State: api.ImageOutdated},
-	}, now)
+	}, nil, now)
 	require.Equal(t, strings.Fields(`
 		build:. in blog: It was built more than six months ago, so it may lack patches:
 		deploy its playbook with --refresh web to build it on a newer base.
@@ -42,4 +42,11 @@ func TestNotesOnImages(t *testing.T) {
 		d:1 in shop: It says 404. Its checks have been failing for 4d.
 		To install the newer images, run `+"`orch stack refresh shop c`."+`
 		To install the newer images, run `+"`orch stack refresh wiki`."), strings.Fields(notes))
+}
+
+func TestAViewerIsToldWhoMayRefresh(t *testing.T) {
+	outdated := []*api.ImageStanding{{Stack: "wiki", Image: "e:1", Services: []string{"e"}, State: api.ImageOutdated}}
+	require.Equal(t,
+		"To install the newer images, run `orch stack refresh wiki` (ask an operator who may deploy stack wiki).\n",
+		standingNotes(outdated, &api.InfoResponse{Role: api.RoleView}, time.Now()))
 }

@@ -59,7 +59,8 @@ table, and adds the hash of the playbook's files.
 
 If a release's new version has failed far more requests than the old one, its
 reason says so, even if its outcome is "succeeded". JSON has the counts in
-"regressions".`,
+"regressions". If a guarded rollout was rolled back, the reason can have two
+sets of counts: the rollout's own, and the ones in "regressions".`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {
 		r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: args[0]})

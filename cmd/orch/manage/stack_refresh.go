@@ -37,7 +37,7 @@ digest, local images and builds stay as they are. To rebuild the latter, deploy
 the playbook with --refresh SERVICE.
 
 A rollback doesn't undo what a new image has written, so the plan warns of each
-volume without a backup from the last hour.
+volume without a backup from the last hour, and of each writable host folder.
 
 On a terminal, it shows the plan, asks for confirmation, and installs exactly
 the images that it has shown. Waits until the stack has converged. Exits with 0

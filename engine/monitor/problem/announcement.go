@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -114,4 +115,30 @@ func (index eventIndex) endOf(row *api.Problem) *api.Event {
 		return nil
 	}
 	return e
+}
+
+// shutdownOf returns a clause if the stack or the service of a problem was removed or stopped after the problem began,
+// and hasn't come back. Otherwise it returns "".
+func (index eventIndex) shutdownOf(row *api.Problem) string {
+	isLasting := func(id, eventType string, undoneBy ...string) bool {
+		e := index[eventKey{eventType, id}]
+		if e == nil || e.Time.AsTime().Before(row.BeganAt.AsTime()) {
+			return false
+		}
+		return !slices.ContainsFunc(undoneBy, func(undoingType string) bool {
+			undoing := index[eventKey{undoingType, id}]
+			return undoing != nil && !undoing.Time.AsTime().Before(e.Time.AsTime())
+		})
+	}
+	switch {
+	case row.Stack == "":
+		return ""
+	case isLasting(row.Stack, "stack.removed", "stack.created"):
+		return "the stack was removed"
+	case isLasting(row.Stack, "stack.stopping", "stack.started", "stack.created"): // a removal begins like this, too
+		return "the stack was stopped"
+	case Kind(row.SubjectKind) == KindService && isLasting(row.Subject, "service.removed", "service.created"):
+		return "the service was removed"
+	}
+	return ""
 }

@@ -25,6 +25,7 @@ const (
 	CodeNodeStopped           Code = "node_stopped"
 	CodeNodeOutdated          Code = "node_outdated"
 	CodeAddressLost           Code = "address_lost"
+	CodeBinaryMissing         Code = "binary_missing"
 	CodeRuntimeUnusable       Code = "runtime_unusable"
 	CodeDiskFull              Code = "disk_full"
 	CodeDiskFilling           Code = "disk_filling"

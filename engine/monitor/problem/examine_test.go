@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -60,6 +61,17 @@ func TestDoctorForgetsAFailedReleaseThatRunsNow(t *testing.T) {
 	}
 }
 
+func TestADeletedBinaryIsANote(t *testing.T) {
+	ev := healthy()
+	ev.Nodes[1].Facts.Executable = "/usr/local/bin/orch"
+	ev.Nodes[1].Facts.ExecutableMissing = true
+	all := ev.Examine()
+	require.Len(t, all, 1)
+	require.Equal(t, CodeBinaryMissing, all[0].Code)
+	require.Equal(t, Note, all[0].Severity)
+	require.Contains(t, all[0].Problem, "its binary is gone: /usr/local/bin/orch")
+}
+
 // Each fault is found once, and nothing else.
 func TestDoctor(t *testing.T) {
 	if all := healthy().Examine(); len(all) > 0 {
@@ -81,7 +93,7 @@ func TestDoctor(t *testing.T) {
 		"node c: it can't connect to containers: rootless": func(p *Evidence) {
 			p.Nodes[2].Facts.Runtimes[0].Isolated = "rootless"
 		},
-		"node c: the disk of /var/lib/containerd is nearly full": func(p *Evidence) {
+		"node c: the disk of /var/lib/containerd is full or nearly full": func(p *Evidence) {
 			p.Nodes[2].Facts.Runtimes[0].FullFolders = []string{"/var/lib/containerd"}
 		},
 		"node c: Podman is not supported": func(p *Evidence) {

@@ -45,6 +45,10 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		}
 	}
 	for _, f := range first {
+		if f.What == api.CheckNode {
+			add(silentNodeFinding(f))
+			continue
+		}
 		check := f.What
 		if f.Peer != "" {
 			check += " to " + f.Peer
@@ -63,6 +67,17 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		}
 		add(found)
 	}
+}
+
+// silentNodeFinding is about a node that counts as up, but hasn't answered the request to check its networks. Another
+// check would only wait for it again.
+func silentNodeFinding(check *api.Finding) Finding {
+	f := subject(KindNode, check.Node).finding(CodeNetworkFailing, "its networks weren't checked",
+		"orch may hang or be restarting there; if that lasts for a minute, "+restartAdvice).withDetail(check.Text)
+	f.part = check.What
+	f.suspect = "node " + check.Node
+	f.failedChecks = 1
+	return f
 }
 
 func blockedPortFinding(check *api.Finding) Finding {

@@ -54,3 +54,13 @@ func TestABlockedPortIsANoteThatExplainsNothing(t *testing.T) {
 	require.Equal(t, Note, all[0].Severity)
 	require.Equal(t, "run `orch rollback shop`", all[1].Advice)
 }
+
+func TestANodeThatDoesNotAnswerIsNotToBeCheckedAgain(t *testing.T) {
+	ev := withFailingRequests()
+	ev.Network = []*api.Finding{{Node: "b", What: api.CheckNode, Text: "it can't be asked: timeout"}}
+	all := ev.Examine()
+	require.Equal(t, CodeNetworkFailing, all[0].Code)
+	require.Contains(t, all[0].Advice, "`systemctl status orch`")
+	require.NotContains(t, all[0].Advice, "network check")
+	require.Contains(t, all[1].Advice, "first fix node b, which may be the cause")
+}

@@ -75,6 +75,9 @@ func (ev *Evidence) examineNode(n *api.Node, add func(Finding)) {
 	if why := LostNodeAddress(n); why != "" {
 		add(node.finding(CodeAddressLost, why, AdvertiseHint))
 	}
+	if n.Facts.GetExecutableMissing() {
+		add(missingBinaryNote(n))
+	}
 	if why := strings.ReplaceAll(ev.Unfit[n.Id], "\n", "; "); why != "" {
 		unfit := node.finding(CodeEngineUnfit, why,
 			"fix that on its host, for example by freeing space or repairing its disk").groupedByCode()
@@ -105,12 +108,22 @@ func (ev *Evidence) examineNode(n *api.Node, add func(Finding)) {
 	}
 }
 
+// missingBinaryNote is only a note, because a running orch starts its children from the deleted file.
+func missingBinaryNote(n *api.Node) Finding {
+	f := subject(KindNode, n.Name).finding(CodeBinaryMissing,
+		"orch still runs there, but may not start after a reboot, because its binary is gone",
+		"put it back, or install it again with `orch bootstrap HOSTS`").withDetail(n.Facts.Executable)
+	f.Severity = Note
+	return f
+}
+
 // examineRuntimes adds the runtimes of a node that report an error.
 func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	for _, r := range n.Facts.GetRuntimes() {
 		if r.Unwritable {
 			f := node.finding(CodeRuntimeUnusable, "it can't start tasks", "on its host, `dmesg` shows why; "+
+				"if the disk only hangs, this ends as soon as it responds again; otherwise "+
 				"run `orch node drain "+n.Name+"`, repair the disk, and restart the host")
 			f.suspect = "the disk of " + n.Name // the tasks that still run there can't write either
 			add(f.withDetail(r.Error).asCause())
@@ -135,14 +148,15 @@ func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 	}
 	if len(full[api.RuntimeDocker]) > 0 && ev.NeedsDocker() {
 		for _, folder := range full[api.RuntimeDocker] {
-			add(node.finding(CodeDiskFull, "the disk of "+folder+" is nearly full, so tasks may fail to start",
+			add(node.finding(CodeDiskFull,
+				"the disk of "+folder+" is full or nearly full, so tasks may fail to start",
 				"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
 					"(on its host, `docker system df` shows what Docker uses)"))
 		}
 		return
 	}
 	for _, folder := range full[api.RuntimeProcess] {
-		add(node.finding(CodeDiskFull, "the disk of "+path.Dir(folder)+" is nearly full, so writes may fail",
+		add(node.finding(CodeDiskFull, "the disk of "+path.Dir(folder)+" is full or nearly full, so writes may fail",
 			"enlarge the disk, or delete other data on it"))
 	}
 }

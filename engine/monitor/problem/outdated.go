@@ -136,6 +136,11 @@ func (ev *Evidence) examineOld(stack string, images []*api.ImageStanding, add fu
 }
 
 func stackNote(stack string, code Code, problems []string, advice string) Finding {
+	const maxShown = 3
+	if len(problems) > maxShown {
+		rest := fmt.Sprintf("`orch image outdated %s` lists all %d such images", stack, len(problems))
+		problems = append(problems[:maxShown-1], rest)
+	}
 	f := subject(KindStack, stack).finding(code, strings.Join(problems, "; "), advice)
 	f.Severity = Note
 	return f

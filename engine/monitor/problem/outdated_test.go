@@ -95,3 +95,15 @@ func TestAnOutdatedStackIsOneEventAfterTwoWeeks(t *testing.T) {
 	require.Len(t, rows, 1)
 	require.Regexp(t, "app:1.*; db:17", rows[0].Text)
 }
+
+func TestANoteNamesOnlyAFewImages(t *testing.T) {
+	ev := healthy()
+	since := timestamppb.New(ev.Now.Add(-time.Hour))
+	for _, image := range []string{"a:1", "b:1", "c:1", "d:1", "e:1"} {
+		ev.Standings = append(ev.Standings, &api.ImageStanding{
+			Stack: "shop", Image: image, State: api.ImageOutdated, OutdatedSince: since,
+		})
+	}
+	require.Regexp(t, "^a:1 [^;]*; b:1 [^;]*; `orch image outdated shop` lists all 5 such images$",
+		ev.Examine()[0].Problem)
+}

@@ -37,12 +37,20 @@ func (f Finding) For(reader *api.InfoResponse) Finding {
 	case f.Subject.Kind == KindCluster || f.Subject.Kind == KindNode:
 		f.Advice = "pass this on to an admin: " + f.Advice
 	default:
-		f.Advice = quotedCommand.ReplaceAllStringFunc(f.Advice, func(quoted string) string {
-			return quoted + whomToAsk(reader, strings.Trim(quoted, "`")+" ", f.Subject.Stack)
-		})
+		f.Advice = AdviceFor(reader, f.Advice, f.Subject.Stack)
 	}
 	f.Consequences = AllFor(reader, f.Consequences)
 	return f
+}
+
+// AdviceFor returns advice about a stack that says whom to ask for each command that the reader may not run.
+func AdviceFor(reader *api.InfoResponse, advice, stack string) string {
+	if IsAdmin(reader) {
+		return advice
+	}
+	return quotedCommand.ReplaceAllStringFunc(advice, func(quoted string) string {
+		return quoted + whomToAsk(reader, strings.Trim(quoted, "`")+" ", stack)
+	})
 }
 
 // AllFor returns findings as For does.

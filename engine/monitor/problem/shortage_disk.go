@@ -12,14 +12,20 @@ func (ev *Evidence) diskShortage(n *api.Node, s *api.Shortage) Finding {
 	if s.Path == "/" {
 		disk = "the root disk"
 	}
-	isNearlyOut, willBeOut := " is nearly full", " will be full "
+	isOut, willBeOut := " is nearly full", " will be full "
+	if s.IsExhausted() {
+		isOut = " is full"
+	}
 	if s.Resource == api.ResourceInodes {
-		isNearlyOut, willBeOut = " has nearly no inodes left for new files", " will have no inodes left for new files "
+		isOut, willBeOut = " has nearly no inodes left for new files", " will have no inodes left for new files "
+		if s.IsExhausted() {
+			isOut = " has no inodes left for new files"
+		}
 	}
 	detail := useText(s) + ev.consumersText(s)
 	var f Finding
 	if s.NearlyFull {
-		f = node.finding(CodeDiskFull, disk+isNearlyOut+", so writes may fail: "+detail, ev.diskAdvice(s))
+		f = node.finding(CodeDiskFull, disk+isOut+", so writes may fail: "+detail, ev.diskAdvice(s))
 	} else {
 		f = shortageNote(node, CodeDiskFilling, disk+willBeOut+ev.forecastText(s)+"; "+detail, ev.diskAdvice(s))
 	}

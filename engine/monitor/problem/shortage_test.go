@@ -59,11 +59,16 @@ func TestShortages(t *testing.T) {
 			"`docker container prune --filter 'label=orch.task=shop/web.1#3'`",
 		},
 		{
+			&api.Shortage{Resource: api.ResourceDisk, Path: "/srv", Used: gib - 4096, Total: gib, NearlyFull: true},
+			CodeDiskFull, "the disk of /srv is full, so writes may fail", "`du -xh -d 2 /srv`",
+		},
+		{
 			&api.Shortage{
 				Resource: api.ResourceInodes, Path: "/srv", Used: 1000, Total: 1000, NearlyFull: true,
 				Consumers: grown(api.ConsumerVolume, "/srv/my files", 400),
 			},
-			CodeDiskFull, "no inodes left for new files, so writes may fail: 100% of its 1000 inodes are in use; " +
+			CodeDiskFull, "has no inodes left for new files, so writes may fail: " +
+				"100% of its 1000 inodes are in use; " +
 				"the folder /srv/my files of shop/web takes 800 inodes",
 			"`du -x --inodes -d 2 '/srv/my files'`",
 		},

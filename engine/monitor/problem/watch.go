@@ -142,7 +142,11 @@ func (w *Watch) end(open map[string]*api.Problem, events eventIndex, now time.Ti
 	}
 	for _, id := range chooseBatch(candidates) {
 		endEvent := events.endOf(open[id])
-		rows = append(rows, endedRow(open[id], endEvent))
+		row := endedRow(open[id], endEvent)
+		if shutdown := events.shutdownOf(row); shutdown != "" {
+			row.Text += ". Since then, " + shutdown // otherwise the end would read like a recovery
+		}
+		rows = append(rows, row)
 		if endEvent != nil {
 			delete(w.tracked, id) // it is known to be over, so a return would be a new problem and no flapping
 		} else {

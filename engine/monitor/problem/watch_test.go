@@ -408,3 +408,33 @@ func TestAHaltedRolloutStillRaisesItsProblem(t *testing.T) {
 		l.sent(stack, "release needs operator", "problem raised: service_failing", "problem ended")
 	}
 }
+
+func TestAnEndSaysThatItsStackWasRemovedOrStopped(t *testing.T) {
+	running, stopped := &api.Stack{Name: "shop"}, &api.Stack{Name: "shop", Stopped: true}
+	web := &api.Service{Id: "shop/web", Stack: "shop", Name: "web"}
+	stop, start := state.Delta{Before: running, After: stopped}, state.Delta{Before: stopped, After: running}
+	for name, c := range map[string]struct {
+		changes []state.Delta
+		want    string
+	}{
+		"recovered":       {},
+		"stopped":         {[]state.Delta{stop}, ". Since then, the stack was stopped"},
+		"restarted":       {[]state.Delta{stop, start}, ""},
+		"removed":         {[]state.Delta{stop, {Before: stopped}}, ". Since then, the stack was removed"},
+		"created again":   {[]state.Delta{stop, {Before: stopped}, {After: running}}, ""},
+		"service removed": {[]state.Delta{{Before: web}}, ". Since then, the service was removed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLeader(t)
+			l.finds(time.Hour, webDown)
+			for _, change := range c.changes {
+				l.now = l.now.Add(time.Second)
+				l.commit(change)
+			}
+			l.finds(time.Hour)
+			events, _, _ := l.history.Since(0)
+			end := events[len(events)-1]
+			require.Equal(t, "the alarm is cleared. The finding was: service_unready"+c.want, end.Message)
+		})
+	}
+}
