@@ -52,3 +52,11 @@ func TestAStartDoesNotWaitForTheGlobalTaskOfADeadNode(t *testing.T) {
 		`orch stack start shop => (?s)Converged.*node "n3" is down`,
 	})
 }
+
+func TestAServiceThatWaitsForASickNodeIsListedUnderIt(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop db", "wait 2m", "orch volume move shop/data n2", "orch stack stop shop", "stop-docker n2",
+		"wait 2m", "orch stack start shop --timeout 10s => error", "wait 2m",
+		"orch doctor => (?s)node n2: Docker can't be used.*As a result:.*shop/db.*shop/web.*orch: 1 problem",
+	})
+}
