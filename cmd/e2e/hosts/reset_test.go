@@ -29,7 +29,8 @@ func TestBootstrapResetAndItsData(t *testing.T) {
 	o.file("db/Dockerfile", "FROM "+e2e.Image+"\nENV TAG=db\n")
 	o.run(0, "run", o.file("shop.star", `stack("shop", services = [service("db", image = build("db"),
     mounts = [mount("data", "/data")], update = rollout(monitor = "0s"))])`))
-	own := strings.TrimSpace(docker("volume", "ls", "-q"))
+	// For a moment, the agent also has an anonymous volume, in which it reads the image's files.
+	own := strings.TrimSpace(docker("volume", "ls", "-q", "--filter", "label=orch.cluster"))
 	docker("volume", "create", "--label", "orch.cluster=another", "theirs")
 	docker("volume", "create", "plain")
 
