@@ -22,7 +22,7 @@ func TestLibrary(t *testing.T) {
 		}
 		passed[r.Test] = true
 	})
-	if err != nil || len(passed) != 139 {
+	if err != nil || len(passed) != 140 {
 		t.Errorf("%d tests, %v", len(passed), err)
 	}
 	for _, s := range []string{

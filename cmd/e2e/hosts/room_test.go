@@ -66,7 +66,7 @@ stack("shop", services = [service("web", image = "busybox:1", command = ["busybo
 
 	inTask("cd /data; i=0; while busybox touch $i; do i=$((i+1)); done 2>&-")
 	doctorSays("the folder /var/srv/data of shop/web takes")
-	e2e.Says(t, said, "the disk of /var/srv/data has nearly no inodes left")
+	e2e.Says(t, said, "the disk of /var/srv/data has no inodes left")
 	inTask("busybox rm /data/[0-9]*; busybox dd if=/dev/zero of=/data/db bs=1M count=60")
 	doctorForgets("inodes")
 
