@@ -39,8 +39,8 @@ web = service(
     env = {"DB_HOST": db.host, "DB_PASSWORD_FILE": password.path},
     secrets = [password],
     health = health.http("/", port = 80),
-    # A new version of web starts only after the migration has succeeded.
-    depends_on = [done(migrate)],
+    # A task starts only while the database is ready, and a new version only after the migration has succeeded.
+    depends_on = [ready(db), done(migrate)],
 )
 
 stack("shop", services = [db, web], jobs = [migrate])
