@@ -17,6 +17,13 @@ func IsDeploy(r *api.Release) bool {
 	return code == phrase.Run.Code || code == phrase.RunKeep.Code
 }
 
+// IsNewVersion reports whether a release, which may be nil, brings other code or settings, so that `orch rollback`
+// undoes it. That command goes past scales, restarts and rotations.
+func IsNewVersion(r *api.Release) bool {
+	isUpdate := phrase.CauseOf(r).GetCode() == phrase.Update("", "").Code
+	return IsDeploy(r) || IsRefresh(r) || isUpdate
+}
+
 // OwnSource returns the source (commit and message) to show next to a release, or nil if there is nothing to show. A
 // release such as a scale or a rollback copies the source of an earlier deploy. The commit is still right then, but the
 // message was about that deploy, so it is left out.

@@ -172,8 +172,9 @@ func isSuspect(v state.View, stack string, r *api.Rollout, now time.Time) bool {
 	if r.GetOutcome() != api.OutcomeSucceeded || r.FromVersion == "" {
 		return false
 	}
-	isOfNewestDeploy := r.Release == v.Stack(stack).GetRelease() && state.IsDeploy(v.Release(stack, r.Release))
-	return isOfNewestDeploy && now.Sub(r.EndedAt.AsTime()) < suspectTime && canRollBack(v, v.Release(stack, r.Release))
+	release := v.Release(stack, r.Release)
+	isNewest := r.Release == v.Stack(stack).GetRelease() && state.IsNewVersion(release)
+	return isNewest && now.Sub(r.EndedAt.AsTime()) < suspectTime && canRollBack(v, release)
 }
 
 // canRollBack reports whether a stack's newest release still stands, and an earlier one has succeeded. The request

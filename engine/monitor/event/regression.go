@@ -28,7 +28,7 @@ func regressionEvents(before, after *api.Release) (events []*api.Event) {
 // regressionAdvice has to stay true after a rollback by somebody else, as a second one would go back further.
 func regressionAdvice(r *api.Release) string {
 	advice := "read `orch logs " + r.Stack + "`"
-	if r.Number == 1 || !state.IsDeploy(r) || r.Phase == api.PhaseRollback {
+	if r.Number == 1 || !state.IsNewVersion(r) || r.Phase == api.PhaseRollback {
 		return advice
 	}
 	return advice + fmt.Sprintf("; if release %d is the cause and still the newest, run `orch rollback %s`",

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -17,6 +18,7 @@ import (
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // site is a service whose every request comes through another node.
@@ -167,6 +169,11 @@ func TestAnUntestedReleaseFailsHoursLater(t *testing.T) {
 	events := event.Describe(state.Delta{Before: before, After: s.State.View().Release("app", 2)})
 	require.Len(t, events, 1)
 	require.Regexp(t, "^release 2: the new version has failed .*status 500.*orch rollback app", events[0].Message)
+	for _, cause := range []*api.Phrase{phrase.Refresh("web"), phrase.Update("web", "task.image")} {
+		after := proto.CloneOf(s.State.View().Release("app", 2))
+		after.Cause, after.CausePhrase = "", cause
+		require.Contains(t, event.Describe(state.Delta{Before: before, After: after})[0].Fix, "orch rollback app")
+	}
 	program, chat := &api.Webhook{}, &api.Webhook{Format: api.FormatSlack}
 	require.True(t, webhook.Wants(program, events[0]))
 	raised := &api.Event{Type: api.ProblemRaised, Follows: events[0]}
