@@ -36,8 +36,13 @@ func (s *step) describeCount(op *api.Op, got *api.Sample, elapsed time.Duration)
 	}
 	isAfterOutage := op.Watch.ClearedAt != nil || op.Watch.ExcusedUntil.AsTime().After(op.BegunAt.AsTime())
 	isWithBaseline := state.IsStandingBy(s.rollout) && op.Watch.RecheckSince == nil
-	if isAfterOutage && isWithBaseline && got.OldFailures > 0 {
-		text += "; the old version's count includes that time"
+	if isWithBaseline && got.OldFailures > 0 {
+		// These failures may be much older than the watch, so they must not pass for a part of it.
+		if isAfterOutage {
+			text += "; the old version's count includes that time"
+		} else {
+			text += "; the old version's count includes requests from before the switch"
+		}
 	}
 	var silent []string
 	for _, id := range got.SilentNodes {

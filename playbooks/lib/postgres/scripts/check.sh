@@ -38,7 +38,7 @@ read its log, and check the owner and the permissions of its files, and the disk
 	esac
 }
 
-! is_disk_full || warn "the disk of its volume is full, so PostgreSQL is about to refuse writes or to stop
+! is_disk_full || warn "the disk of its volume is full, so PostgreSQL may refuse writes or stop
 free some space on its node, or enlarge the disk"
 
 # Connections for replication can run SQL too, and have a limit of their own.
