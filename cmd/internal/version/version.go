@@ -8,7 +8,7 @@ import (
 )
 
 // Release is the version of this source. CONTRIBUTING.md says when to raise it.
-const Release = "0.2.0"
+const Release = "0.3.0"
 
 // mark puts the release into the binary's file, where another orch can find it without running the binary, which may
 // be for another platform. Later versions look for this text, so it never changes.
