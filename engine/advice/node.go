@@ -56,6 +56,8 @@ func (t Trial) FinishDrain(n *api.Node) []*api.AdviceStep {
 	return []*api.AdviceStep{t.OfferOrExplain(DrainVolumes(n), "moves the volumes with their tasks")}
 }
 
+const ifKnownGone = "if you know that it is gone for good"
+
 // earlyRecovery is for a node that may only be rebooting. An operator who knows better needn't wait to learn how the
 // backups come back, but the steps that give data up for good aren't named yet.
 func (t Trial) earlyRecovery(n *api.Node) []*api.AdviceStep {
@@ -64,7 +66,7 @@ func (t Trial) earlyRecovery(n *api.Node) []*api.AdviceStep {
 		return nil
 	}
 	steps, _, _ := t.bringAllBack(n, rows) // an obstacle may pass before the node counts as lost
-	return If("if you know that it is gone for good", steps...)
+	return If(ifKnownGone, steps...)
 }
 
 // WithoutNode returns how to do without a node that is down: its data comes back elsewhere, and then it is removed.

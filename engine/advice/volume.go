@@ -16,17 +16,40 @@ import (
 func (t Trial) SetVolumeAdvice(status *api.VolumeStatus) {
 	row := status.Row
 	status.Steps = t.ForVolume(row)
+	isUnreachable := status.Condition == api.VolumeUnreachable
 	// Giving up the data is only suggested once its node has been down for longer than a reboot takes.
-	if status.Condition == api.VolumeUnreachable && drain.MayBeLost(t.view.Node(row.NodeId), t.now) {
+	mayBeRebooting := isUnreachable && !drain.MayBeLost(t.view.Node(row.NodeId), t.now)
+	var withoutNode []*api.AdviceStep
+	if mayBeRebooting {
+		withoutNode = t.earlyRecoveryOf(row)
+	} else if isUnreachable {
+		withoutNode = t.ifNodeIsGone(row)
+	}
+	if len(withoutNode) > 0 {
 		status.SafeAdvice = Text(status.Steps...)
-		status.Steps = append(status.Steps, t.ifNodeIsGone(row)...)
+		status.Steps = append(status.Steps, withoutNode...)
 	}
 	status.Advice = Text(status.Steps...)
 	status.AdviceCode = api.AdviceManual
+	if mayBeRebooting {
+		return // the web UI must not offer the recovery as the remedy yet
+	}
 	recovery := Recover(t.view, row)
 	if slices.ContainsFunc(status.Steps, func(s *api.AdviceStep) bool { return s.Command == recovery.command }) {
 		status.AdviceCode = api.AdviceRecoverVolume
 	}
+}
+
+// earlyRecoveryOf is earlyRecovery for one row.
+func (t Trial) earlyRecoveryOf(row *api.Volume) []*api.AdviceStep {
+	isDrained := t.view.Node(row.NodeId).Availability == api.NodeDrain // as for a reboot
+	if isDrained || t.isMassOutage() {
+		return nil
+	}
+	if !t.needsBackup(row) || !t.isNeeded(row) {
+		return nil
+	}
+	return If(ifKnownGone, t.Offer(Recover(t.view, row), "brings the volume back "+t.describeSource(row))...)
 }
 
 // ifNodeIsGone is IfLost for a row whose node is down.
@@ -105,11 +128,11 @@ func (t Trial) forOrphan(row *api.Volume) []*api.AdviceStep {
 
 // addFiles says how a volume gets the files of its orphaned copy, if it is one that has a database's files.
 func (t Trial) addFiles(orphan *api.Volume) []*api.AdviceStep {
-	command := backup.CommandToAddFiles(t.view, orphan)
-	if command == "" {
+	advice := backup.HowToAddFiles(t.view, orphan)
+	if advice == "" {
 		return nil
 	}
-	return manual("%s adds those that the volume lacks, even if they were deleted since", command)
+	return manual("%s", advice)
 }
 
 // rejoin says how the data on a removed node comes back to the cluster.

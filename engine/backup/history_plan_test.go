@@ -149,6 +149,7 @@ func TestAStackGoesToATime(t *testing.T) {
 		-60: {"new", "in the future"},
 		0:   {"new", "app/uploads keeps its present data"},
 		5:   {"new", "| orch exec -i app/web tar -x --skip-old-files -C /d`"},
+		6:   {"new", "| orch cp -a - app/web:/d`"},
 		50:  {"old", "app/uploads gets its first backup after"},
 		70:  {"", "hasn't confirmed that it has the time"},
 	} {

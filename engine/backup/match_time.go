@@ -188,9 +188,9 @@ func (p *part) adviseAdding(v state.View, b *api.Backup) string {
 	}
 	other := unusedVolumeID(v, p.id+"-"+b.ShortID())
 	restore := fmt.Sprintf("orch volume restore %s --backup %s", p.id, b.ShortID())
-	return fmt.Sprintf("; its backup of %s may expire with the next one: if the volume was emptied, `%s` brings "+
-		"those files back, but drops all later ones; to only add them, run `%[2]s --as %s` and then %s",
-		formatTime(takenAt(b)), restore, other, p.commandToAdd(v, other))
+	return fmt.Sprintf("; its backup of %s stays for %.0f hours after this restore; if the volume was emptied, `%s` "+
+		"brings those files back, but drops all later ones; to only add them, first run `%[3]s --as %s`; then %s",
+		formatTime(takenAt(b)), api.TrashFor.Hours(), restore, other, p.howToAdd(v, other, "adds them"))
 }
 
 // unusedVolumeID returns an id, with a number if a volume has it already. A restore would replace that volume's data.
@@ -220,14 +220,13 @@ func (p *part) adviseAddingReplaced(v state.View) string {
 }
 
 func (p *part) adviseAddingCopy(v state.View, row *api.Volume) string {
-	command := p.commandToAddCopy(v, row)
 	switch node := v.Node(row.NodeId); {
 	case node == nil:
 		return ""
 	case node.Status != api.NodeUp:
-		return fmt.Sprintf("; if node %s comes back, %s adds them", row.NodeName, command)
+		return fmt.Sprintf("; if node %s comes back, %s", row.NodeName, p.howToAddCopy(v, row, "adds them"))
 	}
-	return fmt.Sprintf("; while the replaced data is in the trash, %s adds those that it has", command)
+	return "; while the replaced data is in the trash, " + p.howToAddCopy(v, row, "adds those that it has")
 }
 
 // isReplacedAlready reports whether a part's row has got its new data from an earlier command.
@@ -235,9 +234,9 @@ func (p *part) isReplacedAlready() bool {
 	return p.isRecovered || (p.row.Busy() && p.row.Operation.Committed())
 }
 
-// CommandToAddFiles returns the command that adds the files of a copy in the trash to its volume. It returns "" unless
+// HowToAddFiles returns the advice for adding the files of a copy in the trash to its volume. It returns "" unless
 // that volume has the files of a database: any other data may be damaged by mixing two of its states.
-func CommandToAddFiles(v state.View, row *api.Volume) string {
+func HowToAddFiles(v state.View, row *api.Volume) string {
 	var all parts
 	for _, t := range withoutHistories(v, declaredByRank(subjectsOf(v, row.Stack()))) {
 		all = append(all, &part{track: t})
@@ -248,28 +247,32 @@ func CommandToAddFiles(v state.View, row *api.Volume) string {
 	}
 	for _, db := range all {
 		if db.isKnownDatabase(v) && files.hasFilesOf(v, db) {
-			return files.commandToAddCopy(v, row)
+			return files.howToAddCopy(v, row, "adds those that the volume lacks, even if they were deleted since")
 		}
 	}
 	return ""
 }
 
-// commandToAddCopy is commandToAdd for another copy of a part's volume.
-func (p *part) commandToAddCopy(v state.View, row *api.Volume) string {
-	return p.commandToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, row.NodeName, row.Generation))
+// howToAddCopy is howToAdd for another copy of a part's volume.
+func (p *part) howToAddCopy(v state.View, row *api.Volume, effect string) string {
+	return p.howToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, row.NodeName, row.Generation), effect)
 }
 
-// commandToAdd returns the command that copies an export's files into a part's volume, and overwrites none.
-func (p *part) commandToAdd(v state.View, export string) string {
+// howToAdd returns the commands that copy an export's files into a part's volume, with their effect. Only GNU tar can
+// skip the files that exist: BusyBox's `tar -k` stops at the first one.
+func (p *part) howToAdd(v state.View, export, effect string) string {
 	stack := api.StackOfSubject(p.id)
 	for _, svc := range v.ServicesOf(stack) {
 		mount := first(svc.Spec.Task.GetMounts(), func(m *api.Mount) bool {
 			return m.Type == api.MountVolume && !m.ReadOnly && api.VolumeID(stack, m.Source) == p.id
 		})
-		if mount != nil && svc.Spec.Mode != api.ModeJob && p.copy == "" {
-			return fmt.Sprintf("`orch volume export %s | orch exec -i %s tar -x --skip-old-files -C %s` "+
-				"(which needs GNU tar in the image)", export, svc.Id, mount.Target)
+		if mount == nil || svc.Spec.Mode == api.ModeJob || p.copy != "" {
+			continue
 		}
+		withTar := fmt.Sprintf("orch exec -i %s tar -x --skip-old-files -C %s", svc.Id, mount.Target)
+		withoutTar := fmt.Sprintf("orch cp -a - %s:%s", svc.Id, mount.Target)
+		return fmt.Sprintf("`orch volume export %s | %s` %s; without GNU tar in the image, `orch volume export %[1]s "+
+			"| %[4]s` does, but it also overwrites files that have changed since", export, withTar, effect, withoutTar)
 	}
-	return fmt.Sprintf("`orch volume export %s files.tar` followed by `orch cp`", export)
+	return fmt.Sprintf("`orch volume export %s files.tar` followed by `orch cp` %s", export, effect)
 }

@@ -20,7 +20,7 @@ func TestFilesThatLookLikeADatabase(t *testing.T) {
 	for want, dependencies := range map[string][]*api.Dependency{
 		"may be a database.*plain files.*`orch volume export app/uploads --node": nil,
 
-		"gets its first backup after.*may expire": {{Service: "db", Condition: api.ConditionReady}},
+		"gets its first backup after.*48 hours": {{Service: "db", Condition: api.ConditionReady}},
 	} {
 		w := journaledBlog(t, func(s *api.StackSpec) {
 			web := s.Services[1]

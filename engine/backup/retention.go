@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -57,6 +58,7 @@ func (p *pass) expire(t *track, made *api.Backup) (expired []*api.Backup) {
 	// The list is newest first. A track makes one backup at a time, so made was taken after all the others.
 	all := slices.Concat([]*api.Backup{made}, t.unexpired)
 	kept := retained(all, t.spec.Keep, p.now)
+	maps.Copy(kept, p.mayBeAdvised(t, all))
 	for i, b := range all {
 		// A preview's backup expires with its stack (orphan.go), so it replaces none that is permanent.
 		if made.Disposable && !b.Disposable {
