@@ -24,12 +24,9 @@ func findNode(v state.View, name string) (*api.Node, error) {
 	return nil, notFound(v, "node", name)
 }
 
-// isJoining reports whether a node has never connected. The state has such a node as down.
-func isJoining(n *api.Node) bool { return n.Status == api.NodeDown && n.Facts == nil }
-
 // withJoiningStatus returns a node as operators should see it: one that has never connected is joining, not down.
 func withJoiningStatus(n *api.Node) *api.Node {
-	if !isJoining(n) {
+	if !state.IsJoining(n) {
 		return n
 	}
 	n = proto.CloneOf(phrase.Worded(n)) // or its stored phrase would later replace the reason below

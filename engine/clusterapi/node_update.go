@@ -13,6 +13,7 @@ import (
 	"orch/engine/membership/enroll"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -100,7 +101,7 @@ func mayPromote(n *api.Node) error {
 	case n.EngineAddress == "":
 		return fmt.Errorf("node %q can't become an engine: it has no address where the others would reach it; "+
 			"run `orch cluster leave` there, and join again", n.Name)
-	case isJoining(n):
+	case state.IsJoining(n):
 		return fmt.Errorf("node %q can't become an engine: %s; try again once it is up",
 			n.Name, phrase.Worded(withJoiningStatus(n)).StatusReason)
 	case n.Status != api.NodeUp:

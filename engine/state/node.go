@@ -193,3 +193,6 @@ func changeLabels(n *api.Node, changes map[string]string) {
 		}
 	}
 }
+
+// IsJoining reports whether a node has never connected. The state has such a node as down.
+func IsJoining(n *api.Node) bool { return n.Status == api.NodeDown && n.Facts == nil }

@@ -104,9 +104,10 @@ func liveCopyEvent(before, after *api.Volume) *api.Event {
 		return nil
 	}
 	// ChosenAt changes when an operator adopts a copy. The node's id changes when a host joins again with its data. An
-	// operation changes both as well, but it has its own events.
-	isChosen := !after.Busy() && !proto.Equal(before.ChosenAt, after.ChosenAt)
-	hasOtherNode := !after.Busy() && before.NodeId != after.NodeId
+	// operation changes both as well, but it has its own events. If no task has to start, its commit is also its end.
+	isByOperation := before.Busy() || after.Busy()
+	isChosen := !isByOperation && !proto.Equal(before.ChosenAt, after.ChosenAt)
+	hasOtherNode := !isByOperation && before.NodeId != after.NodeId
 	isClaimed := before.Unowned && !after.Unowned && after.Adopted
 	isBack := before.Missing && !after.Missing
 	switch {

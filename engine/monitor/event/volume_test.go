@@ -93,3 +93,20 @@ func TestStrandedVolumesAreReported(t *testing.T) {
 	require.Equal(t, "volume.stranded", all[0].Type)
 	require.Contains(t, all[0].Message, "`orch volume abandon shop/data")
 }
+
+// If no task has to start, the commit ends the operation as well.
+func TestAnOperationThatEndsWithItsCommitIsNoAdoption(t *testing.T) {
+	before := &api.Volume{Id: "shop/data", Number: 1, NodeId: "1", NodeName: "n1", ChosenAt: timestamppb.Now()}
+	before.Operation = &api.VolumeOperation{
+		Id: "a", Kind: api.OperationRecover, Step: api.VolumeRestoring, Rows: []string{before.Key()},
+	}
+	after := proto.CloneOf(before)
+	after.NodeId, after.NodeName = "2", "n2"
+	after.ChosenAt.Seconds++
+	after.Operation.Step, after.Operation.Outcome = api.VolumeStart, api.OutcomeSucceeded
+	var types []string
+	for _, e := range event.Describe(state.Delta{Before: before, After: after}) {
+		types = append(types, e.Type)
+	}
+	require.Equal(t, []string{"volume.recover_succeeded"}, types)
+}

@@ -75,7 +75,8 @@ func needsReport(reportedAt, now time.Time) bool { return now.Sub(reportedAt) >=
 
 // QuorumAtRisk reports that so many engines are down that the cluster can't lose another.
 func QuorumAtRisk(v state.View, now time.Time) []*api.Event {
-	engines := v.Engines()
+	// An engine that is still joining hasn't failed, and the cluster doesn't rely on it yet.
+	engines := slices.DeleteFunc(slices.Clone(v.Engines()), state.IsJoining)
 	var down []string
 	allPlanned := true
 	var lastToFail *api.Node

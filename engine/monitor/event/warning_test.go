@@ -84,3 +84,14 @@ func TestTheRiskOnlyFollowsTheAlarmThatCarriedIt(t *testing.T) {
 		require.Equal(t, follows, event.QuorumAtRisk(w.State.View(), w.Now)[0].Follows != nil, order)
 	}
 }
+
+func TestAnEngineThatIsJoiningIsNotDown(t *testing.T) {
+	w := simulate.New()
+	for _, name := range strings.Fields("a b") {
+		require.NoError(t, w.NodeUp(&api.Node{Id: name, Role: api.RoleEngine}))
+	}
+	joining := &api.Node{Id: "c", Name: "c", Role: api.RoleEngine, Availability: api.NodeActive, Status: api.NodeDown}
+	_, err := w.Propose(&api.Command{Kind: &api.Command_PutNode{PutNode: joining}})
+	require.NoError(t, err)
+	require.Empty(t, event.QuorumAtRisk(w.State.View(), w.Now))
+}
