@@ -3812,11 +3812,13 @@ type VolumeStatus struct {
 	Problem   string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                       // why tasks can't use it; empty: they can
 	Advice    string                 `protobuf:"bytes,9,opt,name=advice,proto3" json:"advice,omitempty"`                         // the commands that resolve the problem
 	// Empty without a row; else: ok | new | missing | unowned | outdated | split | unreachable | stranded | trash
-	Condition  string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
-	Unpinned   bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"`                      // its stack declares it as the same on every node, so it never has to move
-	Asleep     bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`                          // one of its slots belongs to a sleeping service
-	Unused     bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`                          // no service or job uses it, or would at its next start; `condition` may still be ok
-	Note       string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`                               // a warning that its stack hasn't chosen between one copy and a copy for each node
+	Condition string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
+	Unpinned  bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
+	Asleep    bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
+	Unused    bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`     // no service or job uses it, or would at its next start; `condition` may still be ok
+	// A warning that its stack hasn't chosen between one copy and a copy for each node. In the trash: that its node was
+	// removed.
+	Note       string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`
 	Replica    bool   `protobuf:"varint,16,opt,name=replica,proto3" json:"replica,omitempty"`                        // its stack declares that its service can fill it again from its peers
 	AdviceCode string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"` // as in BackupStatus
 	// If `advice` also says how to do without the data of a node that is down: the advice without those steps.

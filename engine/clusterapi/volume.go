@@ -137,6 +137,17 @@ func reportedCopies(replies []nodeReply) map[copyOnNode]*api.HostVolume {
 	return all
 }
 
+// noteOnRemovedNode says that a row's node was removed, or returns "". A new node may have the same name.
+func noteOnRemovedNode(v state.View, row *api.Volume) string {
+	switch {
+	case v.Node(row.NodeId) != nil:
+		return ""
+	case v.NodeNamed(row.NodeName) != nil:
+		return "it was on an earlier node " + row.NodeName + ", which was removed"
+	}
+	return "its node was removed"
+}
+
 // rowStatus returns the status of a row. onDisk is what its node says about it, or nil.
 func rowStatus(v state.View, row *api.Volume, onDisk *api.HostVolume) *api.VolumeStatus {
 	d := volume.Diagnose(v, row)
@@ -149,6 +160,9 @@ func rowStatus(v state.View, row *api.Volume, onDisk *api.HostVolume) *api.Volum
 	}
 	if d.Problem != "" {
 		advice.On(v, time.Now()).SetVolumeAdvice(status)
+	}
+	if row.InTrash() {
+		status.Note = noteOnRemovedNode(v, row) // outside the trash, the problem says so
 	}
 	status.Asleep = slices.ContainsFunc(status.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())

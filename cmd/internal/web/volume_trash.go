@@ -33,6 +33,10 @@ func volumeTrashTable(cs *clusterState, all []*api.VolumeStatus, sizes volumeSiz
 		if v.Problem != "" {
 			reason.State, reason.Note = badge{"orphaned", warn}, v.Problem
 		}
+		node := cell{Links: nodeLinks(cs, v.Node)}
+		if v.Note != "" { // its node was removed, so a link could only lead to another one with that name
+			node = cell{Text: v.Node, Note: v.Note}
+		}
 		var buttons []offered
 		isIncomplete := trash.GetSnapshot() != nil && trash.Snapshot.TakenAt == nil
 		if !trash.GetPurge() && !isIncomplete {
@@ -41,7 +45,7 @@ func volumeTrashTable(cs *clusterState, all []*api.VolumeStatus, sizes volumeSiz
 		}
 		return row{fmt.Sprint(copyID(v), ":", v.Row.GetNumber()), []cell{
 			{Text: v.Id, Address: pathOf("volume", v.Id), Note: "generation " + generation},
-			{Links: nodeLinks(cs, v.Node)}, {Text: sizes.text(v)}, reason, {Text: until}, {Buttons: buttons},
+			node, {Text: sizes.text(v)}, reason, {Text: until}, {Buttons: buttons},
 		}}
 	})
 }

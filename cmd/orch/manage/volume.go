@@ -100,6 +100,9 @@ func trashTable(all []*api.VolumeStatus) *cli.Table {
 	for _, v := range all {
 		trash := v.Row.GetTrash()
 		until, why := render.TrashState(v.Row)
+		if v.Note != "" {
+			why = v.Note + "; " + why
+		}
 		t.Add(v.Id, v.Node, fmt.Sprint(v.Row.GetGeneration()), render.VolumeSize(v), until, why,
 			cli.Ago(trash.GetAt()), trash.GetBy(), v.Runtime, v.Place)
 	}
