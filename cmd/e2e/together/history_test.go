@@ -18,7 +18,8 @@ func TestAHistoryBringsTheDatabaseBack(t *testing.T) {
 			"orch volume recover --from n2 => (?s)shop/log.*Recovered shop/data",
 		},
 		"but leaves it alone when only the uploads are lost": {
-			"down n3", "wait 2m", "orch volume recover --from n3 => (?s)Recovered shop/uploads.*files",
+			"down n3", "wait 2m",
+			"orch volume recover --from n3 => (?s)files that are missing.*Recovered shop/uploads.*See the warnings",
 		},
 		"to the time before a wrong DELETE, and forward again": {
 			"orch volume restore shop --at 10m => (?s)shop/log.*`orch volume undelete shop`", "wait 2m", serves,

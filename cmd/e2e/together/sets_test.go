@@ -25,9 +25,20 @@ func TestAStackComesBackAsOne(t *testing.T) {
 				`"team-app/data" has no backup`,
 			"wait 2m", serves, "orch volume recover --from n1 => error: .*no lost volume",
 		},
-		"or with a warning at the end": {
+		"or with a warning, to which the end refers": {
 			"down n3", "wait 10m",
-			"orch volume recover --from n3 => (?s)Recovered shop/uploads.*files that are missing",
+			"orch volume recover --from n3 => (?s)files that are missing[^\n]*;\n  if node n3 comes back.*" +
+				"Recovered shop/uploads[^\n]*\nSee the warnings above[.]\nThe volumes of n3 are back",
+		},
+		"as the list of volumes advises": {
+			"down n3", "wait 1m",
+			"orch volume ls => bring node n3 back.*gone for good, `orch volume recover shop/uploads`",
+			"orch volume recover shop/uploads",
+		},
+		"and its old copy isn't on a new node with that name": {
+			"down n3", "wait 10m", "orch volume recover --from n3", "orch node rm n3", "wipe n3",
+			"orch volume ls --trash => its node was removed; orphaned",
+			"up n3", "orch volume ls --trash => it was on an earlier node n3, which was removed; orphaned",
 		},
 		"without a volume that nothing uses": {
 			"orch volume restore shop/data --as shop/copy", "down n2", "wait 10m",

@@ -29,7 +29,7 @@ func RestorePlan(plans ...*api.VolumeRestore) (text string) {
 	}
 	for _, p := range plans {
 		for _, w := range p.Warnings {
-			notes = append(notes, "Warning: "+term.Line(w)+"\n")
+			notes = append(notes, RestoreWarning(w))
 		}
 	}
 	for i, note := range notes {
@@ -38,6 +38,19 @@ func RestorePlan(plans ...*api.VolumeRestore) (text string) {
 		}
 	}
 	return text
+}
+
+// maxWarningLine is the length up to which a warning stays on one line.
+const maxWarningLine = 160
+
+// RestoreWarning returns the lines for a warning of a plan. A long one gets a line for each clause, so that no command
+// in it is broken.
+func RestoreWarning(warning string) string {
+	text := "Warning: " + term.Line(warning)
+	if len(text) > maxWarningLine {
+		text = strings.ReplaceAll(text, "; ", ";\n  ")
+	}
+	return text + "\n"
 }
 
 // HasReplay reports whether a plan fills a volume from its history.

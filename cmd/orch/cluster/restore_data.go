@@ -295,7 +295,7 @@ func (r *recovery) start(ctx context.Context, row *api.Volume) error {
 			v.Id, started.Move.GetTo(), age(v.Backup.GetTakenAt().AsTime()))
 	}
 	for _, warning := range started.Warnings {
-		r.say("Warning: %s", warning)
+		fmt.Fprint(r.cmd.OutOrStdout(), render.RestoreWarning(warning))
 	}
 	return nil
 }

@@ -160,7 +160,7 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(out, render.RestorePlan(n.plans...))
+	o.printPlans(cmd, n.plans...)
 	for _, row := range n.replicas {
 		fmt.Fprintf(out, "Volume %s starts empty, and its service fills it from its other replicas.\n", row.Id)
 	}

@@ -13,7 +13,6 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
-	"orch/cmd/internal/term"
 	"orch/engine/api"
 )
 
@@ -24,6 +23,7 @@ type restoreOptions struct {
 	at                             cli.Moment
 	backup, node, from, as, output string
 	cancel, detach, yes            bool
+	printedWarnings                []string
 }
 
 func volumeRestore() *cobra.Command {
@@ -165,7 +165,7 @@ func (o *restoreOptions) restore(cmd *cobra.Command, client clients.Cluster, vol
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(o.planOutput(cmd), render.RestorePlan(plan))
+	o.printPlans(cmd, plan)
 	if plan.Move.Operation == "" { // otherwise it is in progress, and the command only follows it
 		ids := cli.Texts(plan.Volumes, (*api.RestoredVolume).GetId)
 		verb := "Restore "
@@ -184,6 +184,13 @@ func (o *restoreOptions) restore(cmd *cobra.Command, client clients.Cluster, vol
 		return err
 	}
 	return o.follow(cmd, client, restore)
+}
+
+func (o *restoreOptions) printPlans(cmd *cobra.Command, plans ...*api.VolumeRestore) {
+	fmt.Fprint(o.planOutput(cmd), render.RestorePlan(plans...))
+	for _, plan := range plans {
+		o.printedWarnings = append(o.printedWarnings, plan.Warnings...)
+	}
 }
 
 // planOutput returns where the text for people goes.
@@ -250,14 +257,12 @@ func rowThatFellShort(ctx context.Context, client clients.Cluster, failed *api.V
 	return nil
 }
 
-// printResult prints the warnings of a finished recovery or replay, and how to undo a finished restore.
+// printResult recalls the warnings of a finished recovery or replay, and says how to undo a finished restore.
 func (o *restoreOptions) printResult(
 	ctx context.Context, client clients.Cluster, out io.Writer, restore *api.VolumeRestore,
 ) {
 	if o.recovers || render.HasReplay(restore) { // with --yes, the plan has scrolled by unread
-		for _, warning := range restore.Warnings {
-			fmt.Fprintln(out, "Warning: "+term.Line(warning))
-		}
+		o.remindOfWarnings(out, restore.Warnings)
 	}
 	if !render.ReplacesData(restore) || hasReplacedMissingData(ctx, client, restore) {
 		return
@@ -267,6 +272,20 @@ func (o *restoreOptions) printResult(
 		what = "all of it"
 	}
 	fmt.Fprintf(out, "The old data is in the trash: `%s` brings %s back.\n", render.UndeleteCommand(restore), what)
+}
+
+// remindOfWarnings refers to the warnings that were printed already, and prints those that have come up since.
+func (o *restoreOptions) remindOfWarnings(out io.Writer, warnings []string) {
+	wasPrinted := func(warning string) bool { return slices.Contains(o.printedWarnings, warning) }
+	if slices.ContainsFunc(warnings, wasPrinted) {
+		fmt.Fprintln(out, "See the warnings above.")
+	}
+	for _, warning := range warnings {
+		if !wasPrinted(warning) {
+			fmt.Fprint(out, render.RestoreWarning(warning))
+			o.printedWarnings = append(o.printedWarnings, warning)
+		}
+	}
 }
 
 // hasReplacedMissingData reports whether the data of a copy that a restore has put into the trash is gone. The plan
