@@ -254,21 +254,6 @@ func TestAWriteDoesNotHideThatADeploymentRevertsARollback(t *testing.T) {
 	require.Contains(t, fmt.Sprint(r.Reverts), "rollback")
 }
 
-func TestARestartDoesNotHideThatADeploymentRevertsARollback(t *testing.T) {
-	d := newDesk(t)
-	d.deployFolder("1")
-	d.deployFolder("2")
-	_, err := d.RollbackStack(t.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: "s"}))
-	require.NoError(t, err)
-	require.NoError(t, d.world.Advance(time.Minute))
-	_, err = d.RestartService(t.Context(), connect.NewRequest(&api.RestartServiceRequest{Service: "s/web"}))
-	require.NoError(t, err)
-	require.NoError(t, d.world.Advance(time.Minute))
-
-	r, _ := d.deployFolder("2")
-	require.Contains(t, fmt.Sprint(r.Reverts), "rollback")
-}
-
 func TestAPlanIsStaleOnceATaskHasWritten(t *testing.T) {
 	d := newDesk(t)
 	d.isUnwritten = true

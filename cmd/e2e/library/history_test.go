@@ -55,7 +55,7 @@ const archiveAnUpdate = `create_server
 
 func TestReplayAndUndelete(t *testing.T) {
 	for release, afterUndelete := range map[string]string{
-		"current": "1:closed 2:closed 3:open",
+		"current":  "1:closed 2:closed 3:open",
 		"0ec9466c": "1:closed 2:closed,replaced 3:open",
 	} {
 		t.Run(release, func(t *testing.T) {
