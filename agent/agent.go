@@ -116,6 +116,7 @@ func New(cfg Config) (*Agent, error) {
 	dockerConfig.Ledger = clean.Open(filepath.Join(cfg.Dir, "images.json"), cfg.Logger)
 	a.cleaner = &clean.Cleaner{Ledger: dockerConfig.Ledger, Kept: a.keptImages, Logger: cfg.Logger}
 	dockerConfig.MakeRoom = a.cleaner.MakeRoom
+	dockerConfig.IsOnLocalDisk = space.IsOnLocalDisk
 	if n := a.plane.Networks(); n != nil { // a nil pointer would make an interface that isn't nil
 		dockerConfig.Plane = n
 	}
@@ -168,6 +169,7 @@ func New(cfg Config) (*Agent, error) {
 	a.shortages = a.loadShortages()
 	a.space = space.New(space.Config{
 		Dir: cfg.Dir, Runtimes: []space.Runtime{a.docker, a.process}, Logger: cfg.Logger,
+		VolumeFolder: a.docker.VolumeFolder,
 	})
 	if a.usage, err = usage.New(); err != nil {
 		return nil, err

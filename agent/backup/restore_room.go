@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/internal/bytesize"
 	"orch/internal/diskspace"
 	"orch/internal/wake"
@@ -27,7 +28,7 @@ func restoreRoom(folder string) (free, reserve uint64, err error) {
 // withRoom calls write if a backup fits into a folder, and cancels it if the disk fills up all the same: nobody knows
 // how large a dump is once it is loaded. The error is only about the room then, as that may have caused any other.
 func withRoom(ctx context.Context, folder string, b *api.Backup, write func(context.Context) error) error {
-	const advice = "make room there, or choose another node with --node"
+	const advice = volumeop.MakeRoomAdvice
 	free, reserve, err := restoreRoom(folder)
 	if err != nil {
 		return err

@@ -43,6 +43,36 @@ func (m *Meter) locate(ctx context.Context) {
 	}
 }
 
+// locateVolumeFolder finds the disk of Config.VolumeFolder. It does so each time, because an operator may mount another
+// disk there while the agent runs.
+func (m *Meter) locateVolumeFolder(read func() (mountTable, error)) {
+	if m.cfg.VolumeFolder == nil {
+		return
+	}
+	var point string
+	if folder := m.cfg.VolumeFolder(); folder != "" {
+		mounts, err := read()
+		if err != nil {
+			return // locate logs that
+		}
+		// The runtime's facts say whether the disk of its own folder is full, with advice that fits its images.
+		runtimeDisk, _ := mounts.diskOf(filepath.Dir(folder))
+		if disk, isLocal := mounts.diskOf(folder); isLocal && disk != runtimeDisk {
+			point = disk
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.volumeDisk = point
+}
+
+// IsOnLocalDisk reports whether a path is on a disk of this host. It touches no network file system to find out.
+func IsOnLocalDisk(path string) bool {
+	mounts, _ := readMounts() // without them, no disk is known to be local
+	_, isLocal := mounts.diskOf(path)
+	return isLocal
+}
+
 // locateIn locates the tasks that belong to a runtime. It stops at the first error, as the runtime may hang.
 func (m *Meter) locateIn(ctx context.Context, runtime Runtime, tasks []*task.Task, mounts mountTable) {
 	for _, t := range tasks {

@@ -31,6 +31,9 @@ type Config struct {
 	Dir      string // orch's data folder, whose disk is always watched
 	Runtimes []Runtime
 	Logger   *slog.Logger
+	// VolumeFolder returns the folder in which a runtime creates volumes, or "". If that has a disk of its own, the
+	// disk is watched even while no task uses it, because the trash may fill it. VolumeFolder may be nil.
+	VolumeFolder func() string
 }
 
 // Meter measures disks and tasks. It is safe for concurrent use.
@@ -43,6 +46,8 @@ type Meter struct {
 	tasks    map[string]*task.Task // by id, as in the last call of Sample
 	placesOf map[string][]*place   // by the id of a task; one that isn't located yet is missing
 	dataDisk string                // its mount point; empty: it isn't located yet
+
+	volumeDisk string // the mount point of Config.VolumeFolder; empty: there is none, or it isn't local
 }
 
 // New returns a Meter, which measures nothing until Run is called.
@@ -74,6 +79,7 @@ const sampleTimeout = time.Second
 // waits for that, so that the growth of a disk and that of its consumers match. What takes longer appears in a later
 // call.
 func (m *Meter) Sample(ctx context.Context, tasks []*task.Task) []Disk {
+	m.locateVolumeFolder(readMounts)
 	disks, hasWork := m.survey(tasks, time.Now())
 	if !hasWork {
 		return disks
@@ -135,6 +141,9 @@ func (m *Meter) setTasks(tasks []*task.Task) (places []*place, mounts map[string
 	}
 	if m.dataDisk != "" {
 		mounts[m.dataDisk] = true
+	}
+	if m.volumeDisk != "" {
+		mounts[m.volumeDisk] = true
 	}
 	return places, mounts, m.dataDisk != "" && len(m.placesOf) == len(m.tasks)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/volume/operation"
 )
 
 // OnceFixed is the condition of a step that repeats what has failed. A trial can't tell whether it would fail again.
@@ -47,7 +48,13 @@ func (t Trial) repeat(r Request, effect string) []*api.AdviceStep {
 }
 
 func (t Trial) retryMove(row *api.Volume) []*api.AdviceStep {
-	if target := t.view.Node(row.Operation.Target); target != nil {
+	target := t.view.Node(row.Operation.Target)
+	if target != nil && !operation.HasRoom(t.view, row, target) {
+		if other := operation.NodeWithRoom(t.view, row); other != nil {
+			return t.repeat(Move(t.view, row, other), "moves it to a node with more room")
+		}
+	}
+	if target != nil {
 		if step, err := t.Try(Move(t.view, row, target), "tries again"); err == nil {
 			return If(OnceFixed, step)
 		}

@@ -1881,9 +1881,11 @@ type RuntimeFacts struct {
 	// The runtime's folders whose disks are nearly full, one for each disk.
 	FullFolders []string `protobuf:"bytes,14,rep,name=full_folders,json=fullFolders,proto3" json:"full_folders,omitempty"`
 	// With error: the runtime answers, but can start nothing because its disk takes no writes.
-	Unwritable    bool `protobuf:"varint,15,opt,name=unwritable,proto3" json:"unwritable,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unwritable bool `protobuf:"varint,15,opt,name=unwritable,proto3" json:"unwritable,omitempty"`
+	// Roughly how many bytes are free on the disk of its volumes; unset: unknown. It only changes in large steps.
+	RoomForVolumes *uint64 `protobuf:"varint,16,opt,name=room_for_volumes,json=roomForVolumes,proto3,oneof" json:"room_for_volumes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RuntimeFacts) Reset() {
@@ -2019,6 +2021,13 @@ func (x *RuntimeFacts) GetUnwritable() bool {
 		return x.Unwritable
 	}
 	return false
+}
+
+func (x *RuntimeFacts) GetRoomForVolumes() uint64 {
+	if x != nil && x.RoomForVolumes != nil {
+		return *x.RoomForVolumes
+	}
+	return 0
 }
 
 // Guest is a foreign container on a stack's network.
@@ -7319,7 +7328,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04last\x18\x06 \x01(\rR\x04last\x129\n" +
 	"\n" +
 	"created_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12\x10\n" +
-	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\xc6\x04\n" +
+	"\x03mtu\x18\b \x01(\x05R\x03mtu\"\x94\x05\n" +
 	"\fRuntimeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -7339,7 +7348,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ffull_folders\x18\x0e \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\vfullFolders\x12(\n" +
 	"\n" +
 	"unwritable\x18\x0f \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
-	"unwritable\"f\n" +
+	"unwritable\x127\n" +
+	"\x10room_for_volumes\x18\x10 \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01H\x00R\x0eroomForVolumes\x88\x01\x01B\x13\n" +
+	"\x11_room_for_volumes\"f\n" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +
@@ -8292,6 +8303,7 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[12].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[16].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[43].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

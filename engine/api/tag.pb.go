@@ -543,6 +543,7 @@ type ImageStanding struct {
 	OutdatedSince *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=outdated_since,json=outdatedSince,proto3" json:"outdated_since,omitempty"` // when a newer image was first seen
 	Automatic     bool                   `protobuf:"varint,12,opt,name=automatic,proto3" json:"automatic,omitempty"`                             // its services have a policy for refreshes
 	RefreshAt     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=refresh_at,json=refreshAt,proto3" json:"refresh_at,omitempty"`             // when that is expected to install a newer image; unset: not by itself
+	Gone          bool                   `protobuf:"varint,14,opt,name=gone,proto3" json:"gone,omitempty"`                                       // its registry has deleted the image that runs, so no further node can pull it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -666,6 +667,13 @@ func (x *ImageStanding) GetRefreshAt() *timestamppb.Timestamp {
 		return x.RefreshAt
 	}
 	return nil
+}
+
+func (x *ImageStanding) GetGone() bool {
+	if x != nil {
+		return x.Gone
+	}
+	return false
 }
 
 type ListImageStandingsRequest struct {
@@ -954,7 +962,7 @@ const file_engine_api_tag_proto_rawDesc = "" +
 	"\abackups\x18\x02 \x03(\v2\x16.orch.v1.RefreshBackupB\x04\x88\xb5\x18\x0eR\abackups\"C\n" +
 	"\rRefreshBackup\x12\x1c\n" +
 	"\x06volume\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x06volume\x12\x14\n" +
-	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\x02id\"\x93\x04\n" +
+	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\x02id\"\xa7\x04\n" +
 	"\rImageStanding\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1a\n" +
 	"\bservices\x18\x02 \x03(\tR\bservices\x12\x14\n" +
@@ -972,7 +980,8 @@ const file_engine_api_tag_proto_rawDesc = "" +
 	"\x0eoutdated_since\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\routdatedSince\x12\x1c\n" +
 	"\tautomatic\x18\f \x01(\bR\tautomatic\x129\n" +
 	"\n" +
-	"refresh_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\trefreshAt\"1\n" +
+	"refresh_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\trefreshAt\x12\x12\n" +
+	"\x04gone\x18\x0e \x01(\bR\x04gone\"1\n" +
 	"\x19ListImageStandingsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"L\n" +
 	"\x1aListImageStandingsResponse\x12.\n" +

@@ -75,6 +75,7 @@ func (s *Server) listCopies(
 		status.RenamedTo = idAfterRename(v, status.Id) // a rename doesn't change the id
 		trial := advice.On(v, time.Now())
 		status.Retry = cmp.Or(trial.Retry(status.Row), trial.Undo(status.Row))
+		status.MoreRoom = trial.MoreRoom(status.Row)
 	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))

@@ -46,6 +46,10 @@ func (r *registry) answer(q tagcheck.Query) (*api.TagAnswer, error) {
 	case api.TagHead:
 		r.requests.Heads++
 		a = &api.TagAnswer{Digest: r.current[tag], Absent: r.current[tag] == ""}
+		if digest != "" {
+			_, hasImage := r.platforms[digest]
+			a = &api.TagAnswer{Digest: digest, Absent: !hasImage}
+		}
 	case api.TagPlatforms:
 		r.requests.Gets++
 		a = &api.TagAnswer{Platforms: r.platforms[digest], Absent: r.platforms[digest] == nil}

@@ -67,3 +67,13 @@ func servicesOfImage(image *api.ImageStanding) (names []string) {
 	}
 	return names
 }
+
+// AdviceForGoneImage says how a stack gets away from an image that its registry has deleted.
+func AdviceForGoneImage(image *api.ImageStanding) string {
+	refresh := "run `orch stack refresh " + image.Stack + " " + ServiceOfImage(image) + "`"
+	// With a reason, the tag's present image may be the one that was rolled back.
+	if image.State == api.ImageOutdated && image.Reason == "" {
+		return refresh
+	}
+	return "push a working image under that tag, and " + refresh
+}

@@ -20,6 +20,14 @@ func isBeingPurged(row *api.Volume) bool { return row.Trash.GetPurge() }
 // folders, external volumes and former volumes.
 func isNamedByOrch(row *api.Volume) bool { return row.Kind == api.VolumeManaged && row.Former == "" }
 
+// CanFreeRoom reports whether a row is in the trash, and purging it would delete files from its node.
+func CanFreeRoom(row *api.Volume) bool {
+	isKept := row.InTrash() && !isBeingPurged(row)
+	isOnDisk := hadFiles(row) && !row.Missing
+	isDeletable := isNamedByOrch(row) && !row.Unowned
+	return isKept && isOnDisk && isDeletable
+}
+
 // hadFiles reports whether a copy had files when its node last saw it.
 func hadFiles(row *api.Volume) bool { return row.Exists && !row.Empty }
 

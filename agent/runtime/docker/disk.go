@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -70,6 +71,32 @@ func (r *Runtime) fullFolders(daemon traits) (folders []string) {
 		}
 	}
 	return folders
+}
+
+// freeForVolumes returns RuntimeFacts.room_for_volumes.
+func (r *Runtime) freeForVolumes() *uint64 {
+	folder := r.VolumeFolder()
+	if folder == "" || r.cfg.IsOnLocalDisk == nil {
+		return nil
+	}
+	if !r.cfg.IsOnLocalDisk(folder) {
+		return nil // a file server that is gone would block the facts
+	}
+	disk, err := diskspace.Of(folder)
+	if err != nil {
+		return nil // the engine then assumes that there is room
+	}
+	return new(r.roomForVolumes.Read(disk.Free))
+}
+
+// VolumeFolder returns the folder in which the daemon creates volumes, or "" if that is unknown or not on this host.
+// It doesn't ask the daemon.
+func (r *Runtime) VolumeFolder() string {
+	daemon, _ := r.cachedTraits(0) // Facts keeps them fresh
+	if daemon.root == "" || !r.sharesHost(daemon) {
+		return ""
+	}
+	return filepath.Join(daemon.root, "volumes")
 }
 
 // withRoom runs a pull or a load. If that finds no space, it removes the unused images and tries once more. The caller

@@ -74,6 +74,7 @@ func (r *Runtime) queryFacts(ctx context.Context) (*api.RuntimeFacts, error) {
 		f.Version = api.PodmanVersionPrefix + f.Version
 	}
 	f.FullFolders = r.fullFolders(daemon)
+	f.RoomForVolumes = r.freeForVolumes()
 	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
 	if err := r.checkDisks(ctx, daemon); err != nil {
 		f.Error, f.Unwritable = err.Error(), true

@@ -66,6 +66,11 @@ func (r *Runtime) pullOnce(ctx context.Context, stack, ref string, progress func
 		defer body.Close()
 		return readPull(body, note, progress)
 	})
+	if hasDigest(ref) && isUnknownManifest(err) {
+		return login, fmt.Errorf("%w; the registry doesn't have this digest, and may have deleted it after its tag "+
+			"moved: push that image again, or run `orch stack refresh %s` to use the tag's present image; if the "+
+			"playbook names the digest, deploy another one", r.explainPull(err, login), stack)
+	}
 	if err != nil {
 		return login, r.explainPull(err, login)
 	}

@@ -18,6 +18,15 @@ func isRefusal(err error) bool {
 	return isDenied(err) || refusalWords.MatchString(err.Error())
 }
 
+// isUnknownManifest reports whether a pull has failed because the registry lacks the image. err may be nil. Docker also
+// responds with 404 to some refusals, and only has the registry's text for an error in the middle of a pull.
+func isUnknownManifest(err error) bool {
+	if err == nil || isRefusal(err) {
+		return false
+	}
+	return isNotFound(err) || strings.Contains(err.Error(), "manifest unknown")
+}
+
 // explainPlainHTTP adds Docker's setting to the error of a registry without TLS. It returns other errors unchanged.
 func explainPlainHTTP(err error, host string) error {
 	isPlainHTTP := strings.Contains(err.Error(), http.ErrSchemeMismatch.Error()) // Docker only passes on the text

@@ -6,7 +6,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -83,4 +85,28 @@ func TestCheckLogin(t *testing.T) {
 	q := &api.RegistryLoginQuery{Host: open.Host, Credential: wrong}
 	require.Contains(t, r.CheckLogin(t.Context(), q).Problem, "has not asked for a login")
 	require.Contains(t, runtimeWithRegistries(t, "{}").CheckLogin(t.Context(), q).Problem, "insecure-registries")
+}
+
+func TestFactsHaveTheRoomForVolumes(t *testing.T) {
+	r := runtimeWithRegistries(t, "{}")
+	require.Nil(t, r.Facts(t.Context()).RoomForVolumes, "the daemon has named no folder")
+
+	root := t.TempDir()
+	require.NoError(t, os.Mkdir(root+"/volumes", 0o700))
+	r.knownTraits = traits{root: root}
+	for _, isLocal := range []bool{true, false} {
+		r.cfg.IsOnLocalDisk = func(string) bool { return isLocal }
+		require.Equal(t, isLocal, r.Facts(t.Context()).GetRoomForVolumes() > 0)
+	}
+}
+
+func TestAPullOfAMissingDigestNamesTheWayOut(t *testing.T) {
+	r := runtimeWithRegistries(t, "{}") // its daemon responds to a pull with 404, as Docker does for such an image
+	pull := func(ref string) string {
+		_, err := r.pull(t.Context(), "shop", ref, func(string) {})
+		require.Error(t, err)
+		return err.Error()
+	}
+	require.Contains(t, pull("r.test/app:1@sha256:"+strings.Repeat("a", 64)), "`orch stack refresh shop`")
+	require.NotContains(t, pull("r.test/app:1"), "refresh")
 }

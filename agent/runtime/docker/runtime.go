@@ -16,6 +16,7 @@ import (
 	"orch/agent/session/engines"
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/diskspace"
 	"orch/internal/locks"
 	"orch/internal/wake"
 )
@@ -36,6 +37,8 @@ type Config struct {
 	Ledger *clean.Ledger
 	// MakeRoom, if set, is called when a load or a pull has found no space; see clean.Cleaner.
 	MakeRoom func(ctx context.Context, began time.Time) (hasRemoved bool, err error)
+	// IsOnLocalDisk reports whether a path can be measured without a file server. nil: no room for volumes is reported.
+	IsOnLocalDisk func(path string) bool
 }
 
 // Plane is the part of the data plane that Docker's networks need.
@@ -67,6 +70,8 @@ type Runtime struct {
 	work            atomic.Uint64 // counts the daemon's progress; see workCall
 	pingTook        atomic.Int64  // the duration of the last ping of Facts
 	processesHidden atomic.Bool   // a container has run without a process in /proc
+
+	roomForVolumes diskspace.Gauge
 
 	guessedFolders sync.Once // logs that findImageFolders has to guess
 	unreachable    sync.Map  // the set of the registries, by host, that haven't responded to their last request

@@ -38,6 +38,8 @@ type Runtime struct {
 	busy  locks.Set // by task; serializes Prepare, Start, Stop and Remove
 	// parents is held while the folders above a volume are created or removed.
 	parents sync.Mutex
+
+	roomForVolumes diskspace.Gauge
 }
 
 // New returns a Runtime. It fails if Dir can't be created or SecretsDir is not on
@@ -68,8 +70,11 @@ func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	var u unix.Utsname
 	_ = unix.Uname(&u)
 	f := &api.RuntimeFacts{Name: api.RuntimeProcess, Version: "linux " + unix.ByteSliceToString(u.Release[:])}
-	if disk, err := diskspace.Of(r.cfg.Dir); err == nil && disk.IsNearlyFull() {
-		f.FullFolders = []string{r.cfg.Dir}
+	if disk, err := diskspace.Of(r.cfg.Dir); err == nil {
+		f.RoomForVolumes = new(r.roomForVolumes.Read(disk.Free))
+		if disk.IsNearlyFull() {
+			f.FullFolders = []string{r.cfg.Dir}
+		}
 	}
 	if err := diskspace.Unwritable(ctx, r.cfg.Dir); err != nil {
 		f.Error, f.Unwritable = err.Error(), true

@@ -23,6 +23,10 @@ func ImageState(s *api.ImageStanding) string {
 // ImageRemark returns in whole sentences what there is to say about an image besides its state, or "".
 func ImageRemark(s *api.ImageStanding, now time.Time) string {
 	var sentences []string
+	if s.Gone {
+		sentences = append(sentences, "The registry has deleted the image that runs, so no other node can pull it: "+
+			verdict.AdviceForGoneImage(s))
+	}
 	if s.Reason != "" && s.State == api.ImageUnchecked {
 		sentences = append(sentences, "Not checked: "+s.Reason)
 	} else if s.Reason != "" {

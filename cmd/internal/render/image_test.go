@@ -3,6 +3,7 @@ package render_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
@@ -22,5 +23,12 @@ func TestPlanSaysThatATagHasMoved(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("want %q in:\n%s", want, &out)
 		}
+	}
+}
+
+func TestRemarkOnAnImageThatIsGone(t *testing.T) {
+	s := &api.ImageStanding{Stack: "shop", Services: []string{"web"}, State: api.ImageOutdated, Gone: true}
+	if remark := render.ImageRemark(s, time.Time{}); !strings.Contains(remark, "`orch stack refresh shop web`") {
+		t.Errorf("the remark is %q", remark)
 	}
 }

@@ -210,6 +210,9 @@ func (p *volumeProgress) end(s *api.VolumeOperationStatus) error {
 		text += "; the tasks were stopped for " + rounded(d)
 	}
 	fmt.Fprintln(p.out, text+".")
+	if op.Reason != "" { // a recovery has gone on without a task
+		fmt.Fprintf(p.out, "Warning: the data is back, but a task has failed: %s\n", term.Line(op.Reason))
+	}
 	if volumeop.Of(op).Transfers {
 		printLeftBehind(p.out, s)
 	}

@@ -65,6 +65,16 @@ The old data on n1 is in the trash: `+"`orch volume ls --trash`"+` lists it.
 `, out.String())
 }
 
+func TestARecoveryWarnsOfATaskThatItLeftOut(t *testing.T) {
+	var out strings.Builder
+	p := &volumeProgress{Painter: term.NewPainter(&out), out: &out}
+	op := &api.VolumeOperation{Step: api.VolumeMonitor, Outcome: api.OutcomeSucceeded, Reason: "cannot prepare web.1"}
+	status := moving(op, 0)
+	op.Kind = api.OperationRecover
+	require.NoError(t, p.end(status))
+	require.Contains(t, out.String(), "Warning: the data is back, but a task has failed: cannot prepare web.1")
+}
+
 // A move that doesn't succeed says where the data is now, and one that is interrupted how to follow it.
 func TestEndsOfAMove(t *testing.T) {
 	p := &volumeProgress{Painter: term.NewPainter(nil)}

@@ -122,3 +122,6 @@ func Argument(row *api.Volume) string {
 	}
 	return row.Id
 }
+
+// MakeRoomAdvice ends the error of a node that lacks the room for a backup. The leader recognizes that error by it.
+const MakeRoomAdvice = "make room there, or choose another node with --node"

@@ -48,15 +48,50 @@ type Result struct {
 	isUnasked  bool   // the problem is that no node could be asked
 	retryAfter time.Duration
 	known      knowledge
+	isGone     map[string]bool // by the digests of the running images that the registry has answered for
 }
 
 // Run sends the queries of a check, one after the other.
 func (c Check) Run(ask Ask) Result {
+	r := c.followTag(ask)
+	// A registry that has deleted the tag has answered, and may have deleted its image too.
+	if r.problem == "" || r.problem == tagIsAbsent {
+		r.askWhichAreGone(ask)
+	}
+	return r
+}
+
+const tagIsAbsent = "the registry no longer has the tag"
+
+// askWhichAreGone finds out whether the registry still has the running images that the tag has left. Cleanup policies
+// delete those, which only shows once another node has to pull one, as after a failure.
+func (r *Result) askWhichAreGone(ask Ask) {
+	r.isGone = map[string]bool{}
+	uses := r.check.uses
+	for _, running := range r.check.running {
+		if running.Digest == r.current {
+			r.isGone[running.Digest] = false
+			continue
+		}
+		head, err := ask(Query{Kind: api.TagHead, Image: uses[0].Tag + "@" + running.Digest, Uses: uses})
+		if err != nil {
+			return
+		}
+		if !head.Absent && head.Digest == "" { // what is known of the tag still holds, so the check hasn't failed
+			r.retryAfter = min(head.RetryAfter.AsDuration(), maxRetryAfter)
+			return
+		}
+		r.isGone[running.Digest] = head.Absent
+	}
+}
+
+// followTag finds out where the tag points, and the platforms of the images that its row lacks.
+func (c Check) followTag(ask Ask) Result {
 	r := Result{check: c, known: knowledge{platforms: c.known.platforms, dates: c.askDates(ask)}}
 	tag := c.uses[0].Tag
 	head, err := ask(Query{Kind: api.TagHead, Image: tag, Uses: c.uses})
 	if err != nil || head.Digest == "" {
-		return r.failed(head, err, "the registry no longer has the tag")
+		return r.failed(head, err, tagIsAbsent)
 	}
 	r.current = head.Digest
 

@@ -44,6 +44,7 @@ type track struct {
 	problem   string    // why the last check has failed, or why no node could be asked
 	isUnasked bool      // no node could be asked
 	known     knowledge
+	isGone    map[string]bool // by digest: the registry's last word on a running image is that it doesn't have it
 }
 
 // whyOff returns why a cluster checks no tags, or "" if it does.
@@ -71,7 +72,7 @@ func (s *Schedule) Observe(v state.View, now time.Time) *api.Command {
 	for id, next := range targets(v) {
 		t := s.tracks[id]
 		if t == nil {
-			t = &track{newsAt: now}
+			t = &track{newsAt: now, isGone: map[string]bool{}}
 		} else if t.newsAt.IsZero() && t.isNews(v.Tag(id), next) {
 			t.newsAt = now
 		}
@@ -171,6 +172,8 @@ func (s *Schedule) Finish(v state.View, r Result, now time.Time) *api.Command {
 	t.problem = r.problem
 	t.isUnasked = r.isUnasked
 	t.known = r.known
+	maps.Copy(t.isGone, r.isGone)
+	maps.DeleteFunc(t.isGone, func(digest string, _ bool) bool { return !t.runs(digest) })
 	if r.isUnasked {
 		return nil // that says nothing about the registry, and nodes that are down have findings of their own
 	}

@@ -85,6 +85,9 @@ func (c *cluster) ask(q tagcheck.Query) (*api.TagAnswer, error) {
 	if c.refusal != nil && !strings.Contains(tag, "/") {
 		return c.refusal, nil
 	}
+	if q.Kind == api.TagHead && exact != "" {
+		return &api.TagAnswer{Digest: exact, Absent: c.indexes[exact] == nil}, nil
+	}
 	if q.Kind == api.TagHead {
 		return &api.TagAnswer{Digest: c.tags[tag], Absent: c.tags[tag] == ""}, nil
 	}
@@ -144,13 +147,13 @@ func TestOnlyHeadUntilATagHasMoved(t *testing.T) {
 
 	c.push("app:1", "b", "amd64=2 arm64=2")
 	c.pass(day)
-	c.requireCost(4, 2, 1)
+	c.requireCost(8, 2, 1)
 	first := c.requireState("shop", api.ImageOutdated, "")
 	c.push("app:1", "c", "amd64=3 arm64=3")
 	c.schedule = tagcheck.Schedule{} // another engine leads
 	c.requireState("shop", api.ImageOutdated, "")
 	c.pass(time.Hour)
-	c.requireCost(1, 1, 1)
+	c.requireCost(2, 1, 1)
 	second := c.requireState("shop", api.ImageOutdated, "")
 	require.Equal(t, first.OutdatedSince.AsTime(), second.OutdatedSince.AsTime())
 	require.Equal(t, digest("c"), second.NewerDigest)
@@ -168,7 +171,7 @@ func TestOnlyThePlatformsOfNodesCount(t *testing.T) {
 	c.push("app:1", "b", "amd64=1 arm64=1 s390x=2")
 	c.pass(day)
 	c.requireState("shop", api.ImageCurrent, "")
-	c.requireCost(4, 2, 1)
+	c.requireCost(8, 2, 1)
 
 	c.push("app:1", "c", "amd64=2")
 	c.pass(day)
@@ -184,7 +187,36 @@ func TestAnImageThatTheRegistryHasDeletedIsOutdated(t *testing.T) {
 	c.deploy("shop", "app:1", "0")
 	c.pass(day)
 	c.requireState("shop", api.ImageOutdated, "")
-	c.requireCost(4, 2, 1)
+	c.requireCost(8, 2, 1)
+}
+
+func TestChecksNoticeThatARunningImageIsGone(t *testing.T) {
+	c := newCluster(t, simtest.New())
+	c.deploy("shop", "app:1", "a")
+	c.push("app:1", "b", "amd64=2 arm64=2")
+	c.deploy("blog", "app:1", "b")
+	c.pass(day)
+	require.False(t, c.requireState("shop", api.ImageOutdated, "").Gone)
+
+	index := c.indexes[digest("a")]
+	delete(c.indexes, digest("a"))
+	c.pass(day)
+	require.True(t, c.requireState("shop", api.ImageOutdated, "").Gone)
+	require.False(t, c.requireState("blog", api.ImageCurrent, "").Gone)
+
+	c.refusal = &api.TagAnswer{Problem: "503"}
+	c.pass(day)
+	require.True(t, c.requireState("shop", api.ImageOutdated, "").Gone, "a check that fails changes nothing")
+
+	c.refusal = nil
+	c.indexes[digest("a")] = index
+	c.pass(day)
+	require.False(t, c.requireState("shop", api.ImageOutdated, "").Gone)
+
+	clear(c.tags)
+	clear(c.indexes)
+	c.pass(day)
+	require.True(t, c.requireState("blog", api.ImageUnchecked, "no longer has the tag").Gone)
 }
 
 func TestAnImageThatNoCheckHasCoveredIsCheckedSoon(t *testing.T) {
@@ -283,7 +315,7 @@ func TestClustersThatCheckNothing(t *testing.T) {
 		c.pass(time.Hour)
 		c.set(setting)
 		c.pass(day)
-		c.requireCost(1, 2, 2)
+		c.requireCost(2, 2, 2)
 		require.Empty(t, c.State.View().Tags())
 		c.requireState("shop", api.ImageUnchecked, reason)
 	}

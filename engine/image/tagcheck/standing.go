@@ -49,6 +49,7 @@ func (s *Schedule) Standing(v state.View, u tags.Use) *api.ImageStanding {
 
 	row := v.Tag(id)
 	out.CheckedAt = timestampOf(t.checkedAt)
+	out.Gone = t.isGone[u.Digest]
 	out.FailingSince = row.GetFailure().GetBeganAt()
 	complete, lacking := newerImages(v, u, row)
 	if len(complete) > 0 { // that stays true even if later checks fail

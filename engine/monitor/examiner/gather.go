@@ -157,8 +157,9 @@ func gatherVolumes(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 	if err != nil {
 		return err
 	}
+	ev.Trash = slices.DeleteFunc(trash.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
 	// In the trash, only an orphaned copy has a problem: its node came back after the volume was recovered.
-	ev.Orphans = slices.DeleteFunc(trash.Volumes, func(v *api.VolumeStatus) bool { return v.Problem == "" })
+	ev.Orphans = slices.DeleteFunc(slices.Clone(ev.Trash), func(v *api.VolumeStatus) bool { return v.Problem == "" })
 	for _, n := range ev.Nodes {
 		isTied := func(v *api.VolumeStatus) bool { return drain.IsTiedTo(v.Row, n) }
 		if n.Availability != api.NodeDrain || !slices.ContainsFunc(ev.Volumes, isTied) {

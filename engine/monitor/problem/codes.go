@@ -84,6 +84,7 @@ const (
 	CodeRestoreRunning    Code = "restore_running"
 	CodeHistorySharesNode Code = "history_shares_node"
 	CodeBackupUnhealthy   Code = "backup_unhealthy"
+	CodeImageGone         Code = "image_gone"
 	CodeImageMissing      Code = "image_missing"
 	CodeWebhookFailing    Code = "webhook_failing"
 

@@ -45,6 +45,8 @@ type Evidence struct {
 	Undrained []*api.Task
 	// Orphans has the copies that nodes have come back with after their volumes were recovered.
 	Orphans []*api.VolumeStatus
+	// Trash has all copies in the trash, with their rows.
+	Trash []*api.VolumeStatus
 	// NetworkError is why the nodes could not be asked to check their networks.
 	NetworkError error
 	// Acknowledgements has those that haven't expired.

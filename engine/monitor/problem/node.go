@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/volume/drain"
@@ -142,6 +143,7 @@ func (ev *Evidence) examineRuntimes(n *api.Node, add func(Finding)) {
 // as Docker's. So that disk is only reported if Docker's isn't.
 func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
+	emptyTrash := advice.ForTrash(n, ev.Trash)
 	full := map[string][]string{} // folders, by runtime
 	for _, r := range n.Facts.GetRuntimes() {
 		full[r.Name] = r.FullFolders
@@ -151,13 +153,13 @@ func (ev *Evidence) examineDisks(n *api.Node, add func(Finding)) {
 			add(node.finding(CodeDiskFull,
 				"the disk of "+folder+" is full or nearly full, so tasks may fail to start",
 				"run `orch image prune`; if that isn't enough, enlarge the disk or delete other data "+
-					"(on its host, `docker system df` shows what Docker uses)"))
+					"(on its host, `docker system df` shows what Docker uses)").withSteps(emptyTrash...))
 		}
 		return
 	}
 	for _, folder := range full[api.RuntimeProcess] {
 		add(node.finding(CodeDiskFull, "the disk of "+path.Dir(folder)+" is full or nearly full, so writes may fail",
-			"enlarge the disk, or delete other data on it"))
+			"enlarge the disk, or delete other data on it").withSteps(emptyTrash...))
 	}
 }
 

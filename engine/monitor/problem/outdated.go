@@ -32,9 +32,25 @@ func (ev *Evidence) examineStandings(add func(Finding)) {
 		if s.Stopped || s.Removed {
 			continue // nothing of it runs
 		}
+		examineGone(s.Stack, byStack[s.Stack], add)
 		ev.examineOutdated(s.Stack, byStack[s.Stack], add)
 		ev.examineUnchecked(s.Stack, byStack[s.Stack], add)
 		ev.examineOld(s.Stack, byStack[s.Stack], add)
+	}
+}
+
+// examineGone reports the images that only the nodes have. Nothing fails until a task has to start on another node.
+func examineGone(stack string, images []*api.ImageStanding, add func(Finding)) {
+	var texts, advice []string
+	for _, image := range images {
+		if image.Gone {
+			texts = append(texts, fmt.Sprintf("the registry has deleted the image of %s that it runs, so %s can't "+
+				"start on a node that lacks it", image.Image, prose.List(image.Services)))
+			advice = append(advice, verdict.AdviceForGoneImage(image))
+		}
+	}
+	if len(texts) > 0 {
+		add(stackNote(stack, CodeImageGone, texts, strings.Join(advice, "; ")))
 	}
 }
 

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -106,4 +107,24 @@ func TestANoteNamesOnlyAFewImages(t *testing.T) {
 	}
 	require.Regexp(t, "^a:1 [^;]*; b:1 [^;]*; `orch image outdated shop` lists all 5 such images$",
 		ev.Examine()[0].Problem)
+}
+
+func TestAnImageThatIsGoneIsNotedAtOnce(t *testing.T) {
+	for reason, advice := range map[string]string{
+		"":              "run `orch stack refresh shop web`",
+		"it has failed": "push a working image under that tag, and run `orch stack refresh shop web`",
+	} {
+		ev := healthy()
+		ev.Standings = []*api.ImageStanding{{
+			Stack: "shop", Services: []string{"web"}, Image: "app:1", Gone: true, Reason: reason,
+			State: api.ImageOutdated, OutdatedSince: timestamppb.New(ev.Now),
+		}}
+		found := ev.Examine()
+		i := slices.IndexFunc(found, func(f Finding) bool { return f.Code == "image_gone" })
+		require.NotEqual(t, -1, i)
+		require.Equal(t, Note, found[i].Severity)
+		require.False(t, found[i].hasNoEvent)
+		require.Contains(t, found[i].Problem, "app:1")
+		require.Equal(t, advice, found[i].Advice)
+	}
 }

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/internal/shellwords"
 )
@@ -25,10 +26,14 @@ func (ev *Evidence) diskShortage(n *api.Node, s *api.Shortage) Finding {
 	detail := useText(s) + ev.consumersText(s)
 	var f Finding
 	if s.NearlyFull {
-		f = node.finding(CodeDiskFull, disk+isOut+", so writes may fail: "+detail, ev.diskAdvice(s))
+		f = node.finding(CodeDiskFull, disk+isOut+", so writes may fail: "+detail, ev.diskAdvice(n, s))
 	} else {
-		f = shortageNote(node, CodeDiskFilling, disk+willBeOut+ev.forecastText(s)+"; "+detail, ev.diskAdvice(s))
+		f = shortageNote(node, CodeDiskFilling, disk+willBeOut+ev.forecastText(s)+"; "+detail, ev.diskAdvice(n, s))
 	}
+	if len(s.Consumers) > 0 { // only the engine can tell whether a volume can move, and where
+		f = f.withSteps(copyOf(s.Consumers[0], n, ev.Volumes).GetMoreRoom().GetSteps()...)
+	}
+	f = f.withSteps(advice.ForTrash(n, ev.Trash)...)
 	f.disk = s.Resource + " " + s.Path
 	// The root disk keeps the row that a node's only full disk had before nodes reported shortages, so that an upgrade
 	// doesn't end its alarm.
@@ -39,16 +44,16 @@ func (ev *Evidence) diskShortage(n *api.Node, s *api.Shortage) Finding {
 }
 
 // diskAdvice says how to make room on a disk, depending on what takes it up.
-func (ev *Evidence) diskAdvice(s *api.Shortage) string {
+func (ev *Evidence) diskAdvice(n *api.Node, s *api.Shortage) string {
 	if c := culpritOf(s); c != nil {
-		return ev.consumerAdvice(s, c)
+		return ev.consumerAdvice(n, s, c)
 	}
 	advice := searchAdvice(s, s.Path)
 	if s.HasImages {
 		advice += "; `orch image prune` removes unused images"
 	}
 	if len(s.Consumers) > 0 { // it is only a small part, but may be the one that has filled the last of the room
-		advice += "; as for " + consumerName(s.Consumers[0]) + ", " + ev.consumerAdvice(s, s.Consumers[0])
+		advice += "; as for " + consumerName(s.Consumers[0]) + ", " + ev.consumerAdvice(n, s, s.Consumers[0])
 	}
 	return advice
 }
@@ -63,7 +68,7 @@ func searchAdvice(s *api.Shortage, folder string) string {
 		"delete that, or enlarge the disk"
 }
 
-func (ev *Evidence) consumerAdvice(s *api.Shortage, c *api.Consumer) string {
+func (ev *Evidence) consumerAdvice(n *api.Node, s *api.Shortage, c *api.Consumer) string {
 	isContainer := ev.serviceOf(subject(KindService, c.Service)).GetRuntime() == api.RuntimeDocker
 	switch {
 	case c.TaskEnded && isContainer:
@@ -80,8 +85,19 @@ func (ev *Evidence) consumerAdvice(s *api.Shortage, c *api.Consumer) string {
 			"a lower `max-size` in its option `log` limits that"
 	case isHostFolder(c):
 		return searchAdvice(s, c.Name)
+	case copyOf(c, n, ev.Volumes) == nil && copyOf(c, n, ev.Trash) != nil:
+		return "that volume is in the trash now, where it still takes up room"
 	default:
-		return "delete data in the volume, enlarge the disk, or move it to a node with more room with " +
-			"`orch volume move " + c.Name + " NODE`"
+		return "delete data in the volume, or enlarge the disk"
 	}
+}
+
+// copyOf returns the status of the volume that a consumer on a node stands for, or nil.
+func copyOf(c *api.Consumer, n *api.Node, all []*api.VolumeStatus) *api.VolumeStatus {
+	for _, v := range all {
+		if v.Id == c.Name && v.Row.NodeId == n.Id {
+			return v
+		}
+	}
+	return nil
 }

@@ -37,7 +37,7 @@ func TestShortages(t *testing.T) {
 			filling(grown(api.ConsumerVolume, "shop/data", 3*gib)), CodeDiskFilling,
 			"the root disk will be full in about 5d if its use keeps growing by 4 GiB a day; " +
 				"80% of 100 GiB is in use; in the last 24h, volume shop/data has grown by 3 GiB",
-			"`orch volume move shop/data NODE`",
+			"delete data in the volume, or enlarge the disk",
 		},
 		{
 			filling(grown(api.ConsumerLog, "shop/web.1#3", 3*gib)), CodeDiskFilling,
@@ -134,4 +134,41 @@ func TestEachForecastIsRaisedOnce(t *testing.T) {
 		codes = append(codes, Code(row.Code))
 	}
 	require.Equal(t, []Code{CodeDiskFilling, CodeDiskFilling, CodeDiskFull, CodeDiskFull}, codes)
+}
+
+func TestAdviceForAVolumeThatFillsItsDisk(t *testing.T) {
+	ev := healthy()
+	node := ev.Nodes[0]
+	node.Facts.Shortages = []*api.Shortage{{
+		Resource: api.ResourceDisk, Path: "/srv", Used: 99 * gib, Total: 100 * gib, NearlyFull: true,
+		Consumers: []*api.Consumer{{Kind: api.ConsumerVolume, Name: "shop/data", Amount: 90 * gib}},
+	}}
+	advice := func() string {
+		found := ev.Examine()
+		require.Len(t, found, 1)
+		return found[0].Advice
+	}
+	status := &api.VolumeStatus{
+		Id: "shop/data", Node: node.Name,
+		Row: &api.Volume{Id: "shop/data", Kind: api.VolumeManaged, NodeId: node.Id, NodeName: node.Name, Exists: true},
+	}
+	ev.Volumes = []*api.VolumeStatus{status}
+	require.Equal(t, "delete data in the volume, or enlarge the disk", advice(), "it can't move")
+
+	status.MoreRoom = &api.Advice{Steps: []*api.AdviceStep{{Command: "orch volume move shop/data b"}}}
+	require.Contains(t, advice(), "`orch volume move shop/data b`")
+
+	status.MoreRoom = nil
+	status.Row.Trash = &api.VolumeTrash{}
+	ev.Volumes, ev.Trash = nil, ev.Volumes
+	require.Contains(t, advice(), "orch volume purge")
+	require.NotContains(t, advice(), "move")
+	require.NotContains(t, advice(), "delete data in the volume")
+
+	node.Facts.Shortages[0].Consumers = nil // no task uses the disk any more
+	require.Contains(t, advice(), "orch volume purge")
+
+	node.Facts.Shortages = nil
+	node.Facts.Runtimes[0].FullFolders = []string{"/var/lib/docker"}
+	require.Contains(t, advice(), "orch volume purge")
 }

@@ -34,6 +34,9 @@ var (
 var (
 	NoRoom = with3[string, string, string]("no_room_for_volumes",
 		"node %q has %s free, but %s are needed, including a margin")
+	PurgeHint = with2[string, string]("purge_for_room_hint",
+		"the node has data in the trash: `orch volume ls --trash` lists it, and if you don't need a copy, a command "+
+			"such as `orch volume purge %s %s` frees its room")
 	WorkFailed    = with3[string, string, *api.Phrase]("volume_work_failed", "volume %q on node %q: %s")
 	StepTimedOut  = with2[string, time.Duration]("volume_step_timed_out", "step %q didn't finish within %s")
 	WaitedTooLong = with2[time.Duration, *api.Phrase]("volume_wait_timed_out", "gave up after waiting for %s: %s")

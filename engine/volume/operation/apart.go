@@ -28,15 +28,15 @@ func nodesToAvoid(v state.View, volume string) []string {
 }
 
 // SuggestMove tries out the move of a row to another node, or to any for "". It returns the target and all rows that
-// would move. It returns nil if the move is impossible, or would leave a volume and its history on one node. Unlike
-// Move, it ignores obstacles that pass by themselves, such as a backup in progress.
+// would move. It returns nil if the move is impossible, lacks room, or would leave a volume and its history on one
+// node. Unlike Move, it ignores obstacles that pass by themselves, such as a backup in progress.
 func SuggestMove(v state.View, row *api.Volume, node string) (*api.Node, []*api.Volume) {
 	g := groupTiedTo(v, row)
 	if checkSource(v, g, row) != nil || g.hasVolumeWithItsHistory(v) {
 		return nil, nil
 	}
 	target, err := chooseTarget(v, g, node)
-	if err != nil || slices.Contains(g.nodesToAvoid(v), target.Id) {
+	if err != nil || slices.Contains(g.nodesToAvoid(v), target.Id) || !g.hasRoomOn(v, target) {
 		return nil, nil
 	}
 	return target, g.rows

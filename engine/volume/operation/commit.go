@@ -31,6 +31,7 @@ func (r *runner) commit() {
 			r.holdClients(row)
 		}
 	}
+	r.noteLeftOut()
 	r.startSuccessors()
 }
 
@@ -100,7 +101,7 @@ func (r *runner) recordOrigin(row *api.Volume) {
 // startSuccessors releases the held tasks in the entry of the commit. With no task to wait for, that ends the
 // operation.
 func (r *runner) startSuccessors() {
-	successors := r.successors()
+	successors := r.startingSuccessors()
 	for _, t := range successors {
 		// Package reconcile releases the tasks that have to wait for their dependencies. Apply keeps paused ones held.
 		if len(r.view.Service(t.ServiceId).GetSpec().GetDependsOn()) == 0 {
@@ -109,7 +110,7 @@ func (r *runner) startSuccessors() {
 	}
 	if len(successors) == 0 && len(r.op.Pauses) == 0 {
 		r.recordDowntime()
-		r.end(api.OutcomeSucceeded, nil)
+		r.succeed()
 	}
 }
 

@@ -35,8 +35,9 @@ func (r *runner) lackOfRoom() *api.Phrase {
 	for _, row := range r.rows {
 		free := row.Operation.Work.Free
 		size := r.sizeOnFileSystem(free)
-		if needed := size + size/10 + minMargin; needed > free {
-			return phrase.NoRoom(r.targetName(), bytesize.Format(free), bytesize.Format(needed))
+		if needed := withMargin(size); needed > free {
+			why := phrase.NoRoom(r.targetName(), bytesize.Format(free), bytesize.Format(needed))
+			return r.withTrashHint(why, r.op.Target)
 		}
 	}
 	return nil

@@ -142,7 +142,11 @@ func (r *runner) hasChanged(row *api.Volume) bool {
 func (r *runner) failedWork() *api.Phrase {
 	for _, row := range r.rows {
 		if text := row.Operation.Work.GetError(); text != "" {
-			return phrase.WorkFailed(row.Id, r.targetName(), phrase.Quote(text))
+			why := phrase.WorkFailed(row.Id, r.targetName(), phrase.Quote(text))
+			if isOutOfRoom(text) {
+				return r.withTrashHint(why, r.op.Target)
+			}
+			return why
 		}
 	}
 	return nil

@@ -133,7 +133,10 @@ func recoveryTarget(
 	if err != nil {
 		return nil, err
 	}
-	want := nodeRequest{required: required, preferred: namesake.GetId(), avoided: g.nodesToAvoid(v)}
+	want := nodeRequest{
+		required: required, preferred: namesake.GetId(), avoided: g.nodesToAvoid(v),
+		demand: demandOfContents(g.rows, contents),
+	}
 	return firstFit(v, want, func(n *api.Node) error {
 		if n.Id == r.Row.NodeId { // no task changes its node
 			return firstError(checkAgent(n), checkCanFill(n, contents...))

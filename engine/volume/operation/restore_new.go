@@ -23,7 +23,10 @@ func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
 	if r.Replay != nil {
 		preferred = "" // that is the history's node, whose loss would then take both
 	}
-	want := nodeRequest{required: r.Node, preferred: preferred, avoided: nodesToAvoid(v, r.Volume)}
+	want := nodeRequest{
+		required: r.Node, preferred: preferred, avoided: nodesToAvoid(v, r.Volume),
+		demand: demand{r.Backup.Runtime: restoredSize(r.Backup)},
+	}
 	target, err := firstFit(v, want, func(n *api.Node) error {
 		row := newRowForBackup(v, r, n)
 		if row.PerNode && r.Node == "" && n.Name != r.Backup.NodeName {

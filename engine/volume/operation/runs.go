@@ -53,6 +53,9 @@ func (r *runner) endedRun() *ending {
 func (r *runner) failureOfRun(row *api.Volume, cause *api.Phrase) *ending {
 	op := row.Operation
 	why := phrase.WorkFailed(row.Id, r.nodeName(op.Target), cause)
+	if isOutOfRoom(r.runOf(row).Work.GetError()) {
+		why = r.withTrashHint(why, op.Target)
+	}
 	if op.StackStopped && op.Replay.GetUntil() != nil && op.Kind == api.OperationRestore {
 		why = phrase.ReplayOfStoppedStack(row.Stack(), why)
 	}

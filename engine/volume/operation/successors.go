@@ -17,7 +17,7 @@ func (r *runner) successors() []*api.Task {
 // unpreparedSuccessor returns a successor that its node hasn't prepared yet, or nil.
 func (r *runner) unpreparedSuccessor() *api.Task {
 	for _, t := range r.successors() {
-		if t.Status.GetPreparedAt() == nil {
+		if t.Status.GetPreparedAt() == nil && !r.isLeftOut(t) {
 			return t
 		}
 	}
@@ -49,12 +49,53 @@ const hostFaultTimeout = 30 * time.Second
 // failedSuccessor returns why a successor won't start, or nil.
 func (r *runner) failedSuccessor() *api.Phrase {
 	for _, t := range r.successors() {
+		if r.isLeftOut(t) && !r.wouldStopRunningTask(t.SlotId) {
+			continue
+		}
 		if r.cannotBePrepared(t) {
-			return phrase.NotPrepared(t.SlotId, r.nodeNameOf(t), whyNotRunning(t))
+			return r.notPrepared(t)
 		}
 	}
 	return nil
 }
+
+func (r *runner) notPrepared(t *api.Task) *api.Phrase {
+	return phrase.NotPrepared(t.SlotId, r.nodeNameOf(t), whyNotRunning(t))
+}
+
+// isLeftOut reports whether a recovery goes on without a successor, which has failed before it could start. For
+// example, the registry has deleted its image. The release that repairs that may need the data, and so may the other
+// tasks. Its slot gets an ordinary task after the commit.
+//
+// A fault of the target isn't such a failure. It ends the recovery, so that the operator can choose another node.
+func (r *runner) isLeftOut(successor *api.Task) bool {
+	hasFailed := successor.Status.GetState() == api.TaskState_TASK_STATE_FAILED
+	return r.isRecovery() && state.IsStandby(successor) && hasFailed
+}
+
+// wouldStopRunningTask reports whether a recovery would interrupt a slot. That takes a source that is up, and only
+// lacks some of the data.
+func (r *runner) wouldStopRunningTask(slot string) bool {
+	return !r.isSourceLost() && slices.ContainsFunc(r.view.TasksIn(slot), state.Runs)
+}
+
+// noteLeftOut stores why the first successor was left out, if any, as the reason of the operation. The task itself may
+// be forgotten before the operation ends.
+func (r *runner) noteLeftOut() {
+	successors := r.successors()
+	if i := slices.IndexFunc(successors, r.isLeftOut); i >= 0 {
+		why := r.notPrepared(successors[i])
+		r.update(func(op *api.VolumeOperation) { op.ReasonPhrase = why })
+	}
+}
+
+// startingSuccessors returns the successors that the commit lets start.
+func (r *runner) startingSuccessors() []*api.Task {
+	return slices.DeleteFunc(r.successors(), r.isLeftOut)
+}
+
+// succeed ends the operation. It keeps the reason that noteLeftOut has stored.
+func (r *runner) succeed() { r.end(api.OutcomeSucceeded, r.op.ReasonPhrase) }
 
 func (r *runner) cannotBePrepared(successor *api.Task) bool {
 	if !state.Wanted(successor) {

@@ -23,7 +23,8 @@ const maxListed = 5
 // chooseTarget returns the node with that id if it can take a group or, for "", the least busy one that can. id is
 // never the source, because the caller treats such a move as done.
 func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
-	return firstFit(v, nodeRequest{required: id, avoided: g.nodesToAvoid(v)}, func(n *api.Node) error {
+	want := nodeRequest{required: id, avoided: g.nodesToAvoid(v), demand: demandOfRows(v, g.rows)}
+	return firstFit(v, want, func(n *api.Node) error {
 		if id == "" && n.Id == g.rows[0].NodeId {
 			return errSource
 		}
@@ -42,15 +43,42 @@ type withAlternative struct {
 
 func (e withAlternative) Error() string { return e.why.Error() + "; " + e.alternative }
 
-// nodeRequest has the ids of the nodes that a request or its data ask for. All are optional.
+// nodeRequest has the ids of the nodes that a request or its data ask for, and the room. All are optional.
 type nodeRequest struct {
 	required  string   // no other node is tried
 	preferred string   // it is tried first
-	avoided   []string // they are the last choice, even if one of them is preferred
+	avoided   []string // they come after the others that have room, even if one of them is preferred
+	demand    demand
 }
 
-// firstFit returns a node that check accepts: a requested one, or else the least busy one. A disk that is nearly full
-// may still have enough room, so its node comes late, but isn't ruled out.
+// drawbacks is what speaks against a node that can take some data. The zero value is nothing.
+type drawbacks struct {
+	shortfall    uint64 // bytes
+	isNearlyFull bool
+	isAvoided    bool
+}
+
+func (want nodeRequest) drawbacksOf(v state.View, n *api.Node) drawbacks {
+	return drawbacks{
+		shortfall:    want.demand.shortfall(v, n),
+		isNearlyFull: hasNearlyFullDisk(n),
+		isAvoided:    slices.Contains(want.avoided, n.Id),
+	}
+}
+
+// isLessThan puts room first: without it the operation fails, while an avoided node is only a risk.
+func (d drawbacks) isLessThan(other drawbacks) bool {
+	if d.shortfall != other.shortfall {
+		return d.shortfall < other.shortfall
+	}
+	if d.isNearlyFull != other.isNearlyFull {
+		return other.isNearlyFull
+	}
+	return !d.isAvoided && other.isAvoided
+}
+
+// firstFit returns a node that check accepts: the required one, or else the one with the least drawbacks. Among equals,
+// that is the preferred one, or else the least busy one.
 func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api.Node, error) {
 	if want.required != "" {
 		n := v.Node(want.required)
@@ -59,13 +87,18 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 		}
 		return n, check(n)
 	}
-	if n := v.Node(want.preferred); n != nil && !slices.Contains(want.avoided, n.Id) && check(n) == nil {
-		return n, nil
+	var best *api.Node
+	var least drawbacks // of best
+	if n := v.Node(want.preferred); n != nil && check(n) == nil {
+		best = n
+		least = want.drawbacksOf(v, n)
 	}
 	var reasons []string
 	var alternative string
-	var nearlyFull, lastChoice *api.Node
 	for id := range v.NodesByLoad() {
+		if best != nil && least == (drawbacks{}) {
+			break // no node can be better
+		}
 		n := v.Node(id)
 		if n == nil {
 			continue
@@ -75,19 +108,20 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 			err = obstacle.why
 			alternative = obstacle.alternative
 		}
-		switch {
-		case err == nil && slices.Contains(want.avoided, id):
-			lastChoice = cmp.Or(lastChoice, n)
-		case err == nil && hasNearlyFullDisk(n):
-			nearlyFull = cmp.Or(nearlyFull, n)
-		case err == nil:
-			return n, nil
-		case !errors.Is(err, errSource):
+		if errors.Is(err, errSource) {
+			continue
+		}
+		if err != nil {
 			reasons = append(reasons, err.Error())
+			continue
+		}
+		if d := want.drawbacksOf(v, n); best == nil || d.isLessThan(least) {
+			best = n
+			least = d
 		}
 	}
-	if n := cmp.Or(nearlyFull, lastChoice); n != nil {
-		return n, nil
+	if best != nil {
+		return best, nil
 	}
 	if len(reasons) == 0 {
 		return nil, errors.New("the cluster has no other node")
@@ -100,10 +134,6 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 		reasons = append(reasons, alternative)
 	}
 	return nil, fmt.Errorf("no node can take it: %s", strings.Join(reasons, "; "))
-}
-
-func hasNearlyFullDisk(n *api.Node) bool {
-	return slices.ContainsFunc(n.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return len(r.FullFolders) > 0 })
 }
 
 // checkTarget returns why a node can't take the rows and the tasks of a group from another node, or nil.

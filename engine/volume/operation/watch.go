@@ -18,7 +18,7 @@ const minMonitor = 2 * time.Second
 // watchSuccessors ends a committed operation once its tasks have been ready for a while, or one of them fails.
 func (r *runner) watchSuccessors() {
 	var unready []*api.Task
-	for _, t := range r.successors() {
+	for _, t := range r.startingSuccessors() {
 		if why := r.failureOf(t); why != nil {
 			r.failAfterCommit(why)
 			return
@@ -37,13 +37,13 @@ func (r *runner) watchSuccessors() {
 	switch {
 	case !r.kind.Has(api.VolumeMonitor): // a backup, whose tasks are back on the same data
 		r.recordDowntime()
-		r.end(api.OutcomeSucceeded, nil)
+		r.succeed()
 	case r.op.Step == api.VolumeStart:
 		r.recordDowntime()
 		// The next case ends this step. Its deadline only applies to a task that becomes unready again.
 		r.enter(api.VolumeMonitor, r.monitorPeriod()+startTimeout)
 	case r.reachedOrWake(r.op.StepAt.AsTime().Add(r.monitorPeriod())):
-		r.end(api.OutcomeSucceeded, nil)
+		r.succeed()
 	case r.op.Wait != nil: // a task was unready for a while during the step monitor
 		r.update(func(op *api.VolumeOperation) { op.Wait = nil })
 	}
@@ -69,6 +69,10 @@ func (r *runner) isStillStarting(t *api.Task) bool {
 	// A successor that is still held after the commit waits for a dependency. A recovery doesn't fail for
 	// that, because the dependency's own recovery may take longer.
 	if t.Hold && r.isRecovery() && r.reachedOrWake(r.op.Deadline.AsTime()) {
+		return false
+	}
+	// Its dependency may be the task that was left out, and the operator has to hear of that to repair it.
+	if hasLeftOutTask := r.op.ReasonPhrase != nil; t.Hold && hasLeftOutTask {
 		return false
 	}
 	return !state.Ready(t)
