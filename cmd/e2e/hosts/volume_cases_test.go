@@ -194,7 +194,7 @@ func (w *world) lostAndPutBack() {
 	w.Eventually("no container has the volume", func() bool {
 		return w.dockerOn(home, "ps", "-aq", "--filter", "volume="+place.Place) == ""
 	})
-	w.refusal(home, []string{"cluster", "leave", "-y"}, "shop/data")
+	w.refusal(home, []string{"cluster", "leave", "-y"}, `"data" of shop/backup.1 and shop/db.1`)
 	w.dockerOn(home, "volume", "rm", place.Place)
 	start := w.Command(n1, "stack", "start", "shop")
 	e2e.Must(w.T, start.Start())
