@@ -24,6 +24,7 @@ var (
 	forLater   = regexp.MustCompile(`(?i)\b(once|then|after that|so that)\b`)
 	clauseEnd  = regexp.MustCompile(`[;\n]|\. `)
 	diskIsFull = regexp.MustCompile(`has 0 B free|no space left on device`)
+	metRelease = regexp.MustCompile(`the stack was changed meanwhile, by release`)
 	duration   = regexp.MustCompile(`\b(\d+[dhms])+\b`)
 )
 
@@ -102,7 +103,15 @@ func (c *cluster) takeSteps(f problem.Finding, steps []*api.AdviceStep) {
 		if s.Command == "" || blank.MatchString(s.Command) || unsimulated.MatchString(s.Command) {
 			return // it takes a person
 		}
+		wasRotating := len(c.State.View().OpenSecretRotations()) > 0
 		output, result := c.attemptAdvice(s.Command)
+		if result == hasFailed && wasRotating && metRelease.MatchString(output) {
+			// A rotation reaches one stack after the other, and its release ends the operations there. If doctor still
+			// has the step afterward, it has to work then.
+			c.wait(restTime)
+			c.followDoctor(s.Command)
+			return
+		}
 		if result == wasRefused {
 			c.failf("doctor's step is refused: %s in %s: %s", s.Command, f.Code, output)
 			return

@@ -89,25 +89,49 @@ func wayToMoveVolumes(ctx context.Context, client clients.Cluster, n *api.Node) 
 
 // moveVolumesOff moves the volumes of a node to others, one group after the other. A group that fails doesn't stop the
 // next ones. A copy that nothing uses moves if it can, and otherwise stays without failing the drain.
+//
+// A move may take hours, which a refusal seldom outlasts: a restore or a release that was in the way has ended by then.
+// So a refused volume gets another turn after the other moves, and only its last refusal is printed.
 func (o *drainOptions) moveVolumesOff(cmd *cobra.Command, client clients.Cluster, n *api.Node) error {
 	ctx := cmd.Context()
-	tried := map[string]bool{} // by id
+	tried := map[string]bool{}     // by id
+	refusals := map[string]error{} // by id
+	areRefusalsOld := false        // a move has run since the first of them
+	isDue := func(v *api.VolumeStatus) bool { return !tried[v.Id] && refusals[v.Id] == nil }
 	again := "`orch node drain " + n.Name + " --volumes`"
 	for {
 		all, err := volumesOn(ctx, client, n, false)
 		if err != nil || len(all) == 0 {
 			return err
 		}
+		if areRefusalsOld && !slices.ContainsFunc(all, isDue) {
+			clear(refusals)
+			areRefusalsOld = false
+		}
 		// Moves that are in progress come first, such as the one that an interrupted drain has left.
-		i := slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return !tried[v.Id] && drain.IsLeaving(v) })
+		i := slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return isDue(v) && drain.IsLeaving(v) })
 		if i < 0 {
-			i = slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return !tried[v.Id] })
+			i = slices.IndexFunc(all, isDue)
 		}
 		if i < 0 {
+			printRefusals(cmd, all, refusals)
 			return reportUnmoved(cmd, n, all)
 		}
 		request := &api.MoveVolumeRequest{Volume: all[i].Id, From: n.Id, MaxStop: o.maxStop.Duration, Force: o.force}
-		err = moveGroup(cmd, client, request, tried)
+		plan, err := clients.Call(ctx, client.PlanVolumeMove, request)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			refusals[request.Volume] = err
+			continue
+		}
+		areRefusalsOld = len(refusals) > 0
+		tried[request.Volume] = true
+		for _, v := range plan.Volumes {
+			tried[v.Id] = true
+		}
+		err = moveGroup(cmd, client, request, plan)
 		var exit *cli.ExitError
 		switch {
 		case ctx.Err() != nil && errors.As(err, &exit):
@@ -117,6 +141,15 @@ func (o *drainOptions) moveVolumesOff(cmd *cobra.Command, client clients.Cluster
 		case errors.As(err, &exit):
 			fmt.Fprintln(cmd.ErrOrStderr(), exit.Text)
 		case err != nil:
+			fmt.Fprintln(cmd.ErrOrStderr(), "orch: "+clients.Explain(err))
+		}
+	}
+}
+
+// printRefusals says why the volumes that are still on a node can't move. The refusals are by id.
+func printRefusals(cmd *cobra.Command, left []*api.VolumeStatus, refusals map[string]error) {
+	for _, v := range left {
+		if err := refusals[v.Id]; err != nil {
 			fmt.Fprintln(cmd.ErrOrStderr(), "orch: "+clients.Explain(err))
 		}
 	}
@@ -141,18 +174,8 @@ func reportUnmoved(cmd *cobra.Command, n *api.Node, all []*api.VolumeStatus) err
 		n.Name, cli.Plural(len(used), "volume"), render.SizedVolumes(used...)))
 }
 
-// moveGroup moves a volume with all that is tied to it, and adds their ids to tried.
-func moveGroup(
-	cmd *cobra.Command, client clients.Cluster, request *api.MoveVolumeRequest, tried map[string]bool,
-) error {
-	tried[request.Volume] = true
-	plan, err := clients.Call(cmd.Context(), client.PlanVolumeMove, request)
-	if err != nil {
-		return err
-	}
-	for _, v := range plan.Volumes {
-		tried[v.Id] = true
-	}
+// moveGroup moves a volume with all that is tied to it.
+func moveGroup(cmd *cobra.Command, client clients.Cluster, request *api.MoveVolumeRequest, plan *api.VolumeMove) error {
 	move, err := render.StartVolumeMove(cmd, client, request, plan, "text")
 	if err != nil || move.Operation == "" {
 		return err
