@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -181,9 +182,12 @@ func rotationNote(v state.View, stack string) string {
 		return ""
 	}
 	for _, step := range r.Steps {
-		if step.Action == api.ActionRollout && step.State == api.StepBegun {
+		id := spec.ServiceID(stack, step.Service)
+		isRollingOut := step.Action == api.ActionRollout && step.State == api.StepBegun
+		// A rollout that has failed is on its way back to the old value before its release is.
+		if isRollingOut && status.CanAbort(v.Rollout(v.Service(id).GetRolloutId())) {
 			return fmt.Sprintf("Release %d is rotating a secret, and a rollback keeps the new value. To return to the "+
-				"old one, run `orch rollout abort %s` instead.", r.Number, spec.ServiceID(stack, step.Service))
+				"old one, run `orch rollout abort %s` instead.", r.Number, id)
 		}
 	}
 	return ""
