@@ -105,7 +105,7 @@ func (s service) obstacleOfOp(op *api.Op) fact {
 	case api.OpWaitHealthy:
 		for _, slot := range rollout.AwaitedSlots(s.view, s.row, op) {
 			tasks := s.view.TasksIn(slot)
-			if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
+			if why := s.faultOf(awaitedTask(tasks), tasks); why.cause != nil {
 				return why
 			}
 			// The slot gets no task while the stuck replacements of others use up max_surge.

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"cmp"
+	"slices"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
@@ -130,6 +131,16 @@ func onNode(code, node, text string) *api.VerdictCause {
 	return &api.VerdictCause{Code: code, Text: text, Node: node}
 }
 
+// awaitedTask returns the task that a change waits for in a slot, or nil. That is the latest one that hasn't ended: if
+// a successor was given up, as on a node whose Docker doesn't answer, the next one depends on the task before it.
+func awaitedTask(slotTasks []*api.Task) *api.Task {
+	if latest := state.Latest(slotTasks); state.Live(latest) {
+		return latest
+	}
+	hasEnded := func(t *api.Task) bool { return !state.Live(t) }
+	return state.Latest(slices.DeleteFunc(slices.Clone(slotTasks), hasEnded))
+}
+
 // obstacle returns the first fault among the tasks that the service is waiting for, or the zero value. These are the
 // latest tasks of its slots, also of those whose older tasks still serve. leftOut may be nil.
 func (s service) obstacle(leftOut status.AbsentSlots) fact {
@@ -141,7 +152,7 @@ func (s service) obstacle(leftOut status.AbsentSlots) fact {
 		if state.SlotRoleOf(slot).IsRemoved() || s.view.IsExcess(s.row, tasks) {
 			continue
 		}
-		if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
+		if why := s.faultOf(awaitedTask(tasks), tasks); why.cause != nil {
 			return why
 		}
 		// The task of a global service still serves, but its node can't start the successor.
