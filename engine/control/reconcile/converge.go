@@ -10,7 +10,8 @@ import (
 // (decide.go), and adds the result to the plan.
 func (s *service) converge(slot *api.Slot) {
 	if slot.Version == "" {
-		return // no task starts before the rollout sets a version
+		s.awaitVersion(slot)
+		return
 	}
 	// Work on the slot's data has precedence: a rollback to a snapshot, or an operation such as a move. The calls may
 	// stop tasks, and return true if nothing else may happen in the slot now.
@@ -42,6 +43,26 @@ func (s *service) converge(slot *api.Slot) {
 		s.setWaitOnce(o.incumbent, s.newWait(s.whyUpdateWaits(slot, o.incumbent)))
 	case relocate:
 		s.evictIncumbent(slot, o.incumbent)
+	}
+}
+
+// awaitVersion looks after a slot in which no task starts before the rollout sets a version. It may still have tasks,
+// if its service was removed and declared again at once. The ones that run keep serving, unless their data is replaced.
+func (s *service) awaitVersion(slot *api.Slot) {
+	if s.yieldToDataRollback(slot) || s.stopOnOutdatedData(slot.Id) || s.stopForPause(slot) {
+		return
+	}
+	s.noteNodes(slot)
+	// The others would wait without a reason, and for ever if the rollout fails.
+	for _, t := range s.tasks[slot.Id] {
+		if !state.Wanted(t) {
+			continue
+		}
+		if t.NodeId == "" {
+			s.stop(t, phrase.NeverPlaced)
+		} else if t.Hold {
+			s.stop(t, phrase.NeverNeeded)
+		}
 	}
 }
 
