@@ -137,6 +137,12 @@ func (c *cluster) noteMovement(d state.Delta) {
 		c.movedAt[stackOf(row.ServiceId)] = c.Now
 	case *api.Volume:
 		c.movedAt[row.Stack()] = c.Now
+	case *api.BackupRun:
+		// A replay first backs up its archive, and then reads that. Each of these runs has a stall timeout of its own.
+		before, _ := d.Before.(*api.BackupRun)
+		if row.Replay != nil && row.Step != before.GetStep() {
+			c.movedAt[stackOf(row.Subject)] = c.Now
+		}
 	case *api.Task:
 		if row.Failures == 0 || state.Ready(row) {
 			c.movedAt[stackOf(row.ServiceId)] = c.Now
