@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"google.golang.org/protobuf/proto"
+
+	"orch/internal/lazyregexp"
 )
 
 // FileName returns the name of the file or folder for an id. It must not change, as the files outlive upgrades.
@@ -15,11 +17,16 @@ func FileName(id string) string {
 	return fmt.Sprintf("%x", sum[:12])
 }
 
-// Paths returns the paths of a folder's entries. The folder doesn't exist before the node's first step.
+var fileName = lazyregexp.New(`^[0-9a-f]{24}$`)
+
+// Paths returns the paths of a folder's entries whose names are from FileName. Any other entry is a temporary file, or
+// belongs to someone who shares the data folder. The folder doesn't exist before the node's first step.
 func Paths(dir string) (all []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		all = append(all, filepath.Join(dir, e.Name()))
+		if fileName.MatchString(e.Name()) {
+			all = append(all, filepath.Join(dir, e.Name()))
+		}
 	}
 	return all
 }
