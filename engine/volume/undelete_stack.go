@@ -23,9 +23,7 @@ func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, refuse(state.NotFound, "the trash has no data that a restore or a move of stack %q has "+
 			"replaced; `orch volume ls --trash` lists what it has", r.Volume)
 	}
-	newest := slices.MaxFunc(replaced, func(a, b *api.Volume) int {
-		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
-	})
+	newest := newestReplaced(v, replaced)
 	rows := withSameOperation(v, []*api.Volume{newest})
 	for _, other := range replaced {
 		if !slices.Contains(rows, other) && wereRecoveredTogether(v, newest, other) {
@@ -40,6 +38,45 @@ func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, err
 	}
 	return rows, nil
+}
+
+// newestReplaced returns one of the rows that the last operation has replaced. A move that was already under way
+// doesn't come after a restore, even if it commits later, as it does at once if the restore stops the tasks that it has
+// been waiting to stop. The plan of that restore has promised that `orch volume undelete STACK` reverses it.
+func newestReplaced(v state.View, replaced []*api.Volume) *api.Volume {
+	byTime := func(a, b *api.Volume) int { return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime()) }
+	newest := slices.MaxFunc(replaced, byTime)
+	others := filter(replaced, func(row *api.Volume) bool { return moveOf(v, row) == nil })
+	if len(others) == 0 {
+		return newest
+	}
+	other := slices.MaxFunc(others, byTime)
+	beganLater := func(row *api.Volume) bool {
+		move := moveOf(v, row)
+		return move != nil && !move.StartedAt.AsTime().Before(other.Trash.At.AsTime())
+	}
+	if slices.ContainsFunc(replaced, beganLater) {
+		return newest
+	}
+	return other
+}
+
+// moveOf returns the move that has put a copy into the trash, if that is still its volume's newest operation; or nil.
+func moveOf(v state.View, old *api.Volume) *api.VolumeOperation {
+	if old.Trash.ReasonPhrase.GetCode() != phrase.MovedTo("").Code {
+		return nil
+	}
+	return operationOf(v, old)
+}
+
+// operationOf returns the operation that has put a copy into the trash, if that is still its volume's newest; or nil.
+func operationOf(v state.View, old *api.Volume) *api.VolumeOperation {
+	for _, row := range filter(v.Copies(old.Id), isLive) {
+		if row.Operation.GetId() == old.Trash.Operation {
+			return row.Operation
+		}
+	}
+	return nil
 }
 
 // maxRecoveryGap is how far apart two recoveries from one node may start, and still be reversed together. Orphaned
@@ -62,12 +99,7 @@ func recoveryOf(v state.View, orphan *api.Volume) *api.VolumeOperation {
 	if !state.IsOrphaned(orphan) || isBeingPurged(orphan) {
 		return nil
 	}
-	for _, row := range filter(v.Copies(orphan.Id), isLive) {
-		if row.Operation.GetId() == orphan.Trash.Operation {
-			return row.Operation
-		}
-	}
-	return nil
+	return operationOf(v, orphan)
 }
 
 // withoutHistories leaves out the older copies of histories, which lack what has been recorded since.
