@@ -55,7 +55,8 @@ func isLongBefore(failure, outage *timestamppb.Timestamp) bool {
 
 // blameWait returns the dependency whose fault keeps a task waiting, or the zero value.
 func (s service) blameWait(text string, since *timestamppb.Timestamp) fact {
-	other, health := s.findService(s.view.Needs(s.row), func(health *api.HealthVerdict) bool {
+	awaited := slices.Concat(s.view.Needs(s.row), s.pausingServers())
+	other, health := s.findService(awaited, func(health *api.HealthVerdict) bool {
 		// One that is scaled to 0 holds up no task, unlike one whose stack is stopped.
 		return hasFault(health) || health.Cause.GetCode() == api.CauseStopped
 	})
@@ -63,6 +64,21 @@ func (s service) blameWait(text string, since *timestamppb.Timestamp) fact {
 		return fact{}
 	}
 	return fact{dueTo(other, health, text), since}
+}
+
+// pausingServers returns the servers of the database that the service is paused for. Its tasks wait for them even
+// without depends_on.
+func (s service) pausingServers() (all []*api.Service) {
+	database := s.view.PauseOf(s.row).Row
+	if database.GetPause() == nil || database.Pause.Stopping {
+		return nil // until the data has been replaced, the servers aren't meant to run
+	}
+	for _, other := range s.view.ServicesOf(s.row.Stack) {
+		if other.Id != s.row.Id && s.view.IsServerOf(other, database) {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // awaitedStart returns the id of the starting service at the end of the dependencies that this one waits for, or "".
