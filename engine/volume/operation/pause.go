@@ -25,13 +25,25 @@ func planPause(v state.View, op *api.VolumeOperation, g group, contents []Conten
 	op.Pauses = v.ServicesToPause(databases)
 	for _, t := range tasksOf(v, op.Pauses, state.Runs) {
 		node := v.Node(t.NodeId)
-		isTiedToDrainedNode := node.GetAvailability() == api.NodeDrain && len(v.TaskData(t)) > 0
-		if isTiedToDrainedNode && g.users[t.SlotId] == nil { // only the operation's own slots may start there
+		closed := whyClosed(node)
+		isTiedToClosedNode := closed != "" && len(v.TaskData(t)) > 0
+		if isTiedToClosedNode && g.users[t.SlotId] == nil { // only the operation's own slots may start there
 			return cannot("restore", databases[0].Id, fmt.Errorf("%s has to stop, and couldn't start again on the "+
-				"drained node %q: run `orch node activate %[2]s` first", t.SlotId, node.Name))
+				"%s node %q: run `orch node activate %[3]s` first", t.SlotId, closed, node.Name))
 		}
 	}
 	return nil
+}
+
+// whyClosed returns "drained" or "paused" for a node that takes no new tasks, and otherwise "". n may be nil.
+func whyClosed(n *api.Node) string {
+	if n.GetAvailability() == api.NodeDrain {
+		return "drained"
+	}
+	if n.GetAvailability() == api.NodePause {
+		return "paused"
+	}
+	return ""
 }
 
 // tasksOf returns the tasks of some services that match.

@@ -213,11 +213,13 @@ func TestNoJobRunsAcrossASwitch(t *testing.T) {
 	}
 }
 
-func TestAReplayStopsNothingThatADrainWouldKeepDown(t *testing.T) {
-	c := newShop(t, 3)
-	c.setNode(&api.SetNode{Id: "n1", Availability: api.NodeDrain})
-	_, err := c.askShopReplay()
-	expectError(t, err, "`orch node activate n1`")
+func TestAReplayStopsNothingThatItsNodeWouldKeepDown(t *testing.T) {
+	for _, availability := range []string{api.NodeDrain, api.NodePause} {
+		c := newShop(t, 3)
+		c.setNode(&api.SetNode{Id: "n1", Availability: availability})
+		_, err := c.askShopReplay()
+		expectError(t, err, "`orch node activate n1`")
+	}
 }
 
 func TestAPausedServiceHasNoFault(t *testing.T) {
