@@ -1,12 +1,9 @@
 package volume
 
 import (
-	"slices"
-
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
-	"orch/internal/prose"
 )
 
 // checkNoNewerDataRemoved refuses to reverse a stack's last operation if the data that took the place of its rows has
@@ -14,24 +11,22 @@ import (
 // data by now, no copy would be replaced, so nothing would even ask for a confirmation.
 func checkNoNewerDataRemoved(v state.View, replaced []*api.Volume) error {
 	var stale *api.Volume
-	var commands []string
+	var removed []*api.Volume
 	for _, old := range replaced {
 		for _, row := range v.Copies(old.Id) {
 			if isRemoved(row) && isNewerDataOf(row, old) {
 				stale = old
-				commands = append(commands, "`"+UndeleteCommand(v, row)+"`")
+				removed = append(removed, row)
 			}
 		}
 	}
 	if stale == nil {
 		return nil
 	}
-	slices.Sort(commands)
-	commands = slices.Compact(commands) // the copies of several replicas may lead to the same one
 	return refuse(state.Invalid, "stack %q has newer data in the trash, which was removed after its last move, "+
-		"import, restore or recovery, so nothing was changed: to bring back the removed data, run %s; to bring back "+
-		"the older data that the operation has replaced, run `%s`",
-		stale.Stack(), prose.List(commands), UndeleteCommand(v, stale))
+		"import, restore or recovery, so nothing was changed: to bring back the removed data, %s; to bring back "+
+		"the older data that the operation has replaced, %s",
+		stale.Stack(), wayToUndelete(v, removed...), wayToUndelete(v, stale))
 }
 
 // isRemoved reports whether a copy went to the trash without being replaced by another one, and can still come back.

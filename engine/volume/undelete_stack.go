@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/prose"
 )
 
 // lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the rows that the
@@ -121,9 +122,9 @@ func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
 		// Going on to an earlier operation would take data back that the operator may not have in mind.
 		if len(others) == 0 || isTied {
 			return nil, refuse(state.InUse, "the last operation on stack %q has replaced volume %q, which is a "+
-				"history and would lose what it has recorded since: `%s` reverses it anyway. To reverse an earlier "+
+				"history and would lose what it has recorded since: to reverse it anyway, %s. To reverse an earlier "+
 				"operation, name one of its volumes from `orch volume ls --trash`",
-				history.Stack(), history.Id, UndeleteCommand(v, history))
+				history.Stack(), history.Id, wayToUndelete(v, history))
 		}
 	}
 	return others, nil
@@ -136,8 +137,8 @@ func checkNoUndeleteInProgress(v state.View, rows []*api.Volume, now time.Time) 
 		isInProgress := func(c *api.Volume) bool { return isBeingUndeleted(v, c, row.Trash.GetPauses(), now) }
 		if slices.ContainsFunc(v.Copies(row.Id), isInProgress) {
 			return refuse(state.InUse, "an undelete of stack %q is in progress, so nothing was changed: `orch ps` "+
-				"shows when its tasks are ready; to reverse that undelete, run `%s`",
-				row.Stack(), UndeleteCommand(v, row))
+				"shows when its tasks are ready; to reverse that undelete, %s",
+				row.Stack(), wayToUndelete(v, row))
 		}
 	}
 	return nil
@@ -174,6 +175,21 @@ func isStarting(v state.View, service string) bool {
 // UndeleteCommand returns the command that takes exactly this copy out of the trash, with the rest of its operation.
 func UndeleteCommand(v state.View, row *api.Volume) string {
 	return fmt.Sprintf("orch volume undelete %s %s", row.Id, flagsOf(row, v.Copies(row.Id)))
+}
+
+// wayToUndelete returns "run" and the commands that take some copies out of the trash. If one of them would be refused,
+// it says what has to come first instead.
+func wayToUndelete(v state.View, rows ...*api.Volume) string {
+	var commands []string
+	for _, row := range rows {
+		// The operator and the time only go into the change, which is dropped.
+		if _, err := Undelete(v, RequestFor(row, v.Copies(row.Id)), "", time.Time{}); err != nil {
+			return "resolve this first: " + err.Error()
+		}
+		commands = append(commands, "`"+UndeleteCommand(v, row)+"`")
+	}
+	slices.Sort(commands)
+	return "run " + prose.List(slices.Compact(commands)) // the copies of several replicas may lead to the same one
 }
 
 // IsLastReplaced reports whether `orch volume undelete STACK` means a copy.

@@ -86,7 +86,7 @@ func TestUndeleteOfAStackShortensNoHistory(t *testing.T) {
 	c := newShop(t, 1)
 	c.start(c.ask(operation.MoveRequest{Volume: "shop/log", To: "n2"}))
 	c.until("")
-	expectError(t, c.undelete("shop"), "`orch volume undelete shop/log --node n1` reverses it anyway")
+	expectError(t, c.undelete("shop"), "to reverse it anyway, run `orch volume undelete shop/log --node n1`")
 
 	c.start(c.askRestore("shop/log", ""))
 	c.until("")
