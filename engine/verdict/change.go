@@ -61,8 +61,37 @@ func (s service) shutdown() *api.ChangeVerdict {
 			return newChange(api.ChangeBlocked, why)
 		}
 	}
+	if why := s.obstacleOfDependents(); why.cause != nil && slices.ContainsFunc(tasks, state.Wanted) {
+		return newChange(api.ChangeBlocked, why)
+	}
 	text := cmp.Or(s.status.Reason, "removing it") // its last task has ended
 	return newChange(api.ChangeProgressing, fact{because(api.CauseTasks, text), s.status.Health.Since})
+}
+
+// obstacleOfDependents returns why a task that has to stop before the service's own can't, or the zero value. The
+// dependents in its stack stop first, and theirs before them. Only a task on a node that is down isn't waited for.
+func (s service) obstacleOfDependents() fact {
+	isStackStopped := s.view.Stack(s.row.Stack).GetStopped()
+	waiting := []*api.Service{s.row}
+	for i := 0; i < len(waiting); i++ {
+		for _, other := range s.view.Needing(waiting[i].Id) {
+			stopsFirst := other.Stack == s.row.Stack && (other.Removed || isStackStopped)
+			if !stopsFirst || slices.Contains(waiting, other) {
+				continue
+			}
+			waiting = append(waiting, other)
+			for t := range s.view.EachTaskOf(other.Id) {
+				if t.Status.GetUnobservedSince() == nil {
+					continue
+				}
+				if why := s.faultOf(t, nil); why.cause.GetCode() == api.CauseNodeFaulty {
+					why.cause.Text = t.SlotId + " has to stop first: " + why.cause.Text
+					return why
+				}
+			}
+		}
+	}
+	return fact{}
 }
 
 func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
