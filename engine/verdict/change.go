@@ -146,11 +146,34 @@ func (s service) obstacleOfOp(op *api.Op) fact {
 			}
 		}
 		return fact{}
+	case api.OpSurge:
+		return s.obstacleOfSurge()
 	case api.OpRun:
 		return s.obstacleOfJob(op.Text)
 	default: // the others end by time or by a result
 		return fact{}
 	}
+}
+
+// obstacleOfSurge returns the fault that keeps the tasks of an earlier surge in the slots that a new one needs, or the
+// zero value.
+func (s service) obstacleOfSurge() fact {
+	for slot, tasks := range s.view.SlotTasks(s.row.Id) {
+		if !state.SlotRoleOf(slot).IsRemoved() {
+			continue
+		}
+		for _, t := range tasks {
+			why := s.faultOf(t, tasks) // its node may be unable to confirm the stop
+			if why.cause == nil && state.Wanted(t) {
+				// An adopted canary serves until the regular slot has taken over.
+				why = s.obstacle(status.LeftOutOfRelease(s.view, s.row))
+			}
+			if why.cause != nil {
+				return why
+			}
+		}
+	}
+	return fact{}
 }
 
 // obstacleOfJob returns the fault of a job that the service's rollout waits for, or the zero value.
