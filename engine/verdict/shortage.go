@@ -170,6 +170,11 @@ func (s service) sinceLastServed(why fact, tasks []*api.Task) fact {
 		if why.since != nil && !isOfCrashLoop {
 			why.since = later(why.since, s.servedUntil(t))
 		}
+		// This task served beside its replacement until it had a fault of its own, or was stopped.
+		isFormerServer := t != latest && state.Live(t) && t.Status.GetReadySince() != nil
+		if why.since != nil && isFormerServer {
+			why.since = later(why.since, earlier(s.faultOf(t, tasks).since, t.StopSince))
+		}
 		// This task served until its node went down, and hasn't been reported on since that has returned.
 		if node := s.returnedNode(t); why.since != nil && node != nil && t.Status.GetReadySince() != nil {
 			why.since = later(why.since, node.LastOutage.GetBeganAt())
