@@ -19,6 +19,9 @@ const (
 	// restartTimeout is how long a command waits for the tasks that restart as a side effect of it.
 	restartTimeout  = 2 * time.Minute
 	restartInterval = 200 * time.Millisecond
+	// reactionTime is how long the leader gets to act on a command before a fault is believed. Until its next pass, a
+	// task still has its earlier wait, such as for the missing data that the command has just replaced.
+	reactionTime = time.Second
 )
 
 // serviceHealth is the health of the services that a command waits for.
@@ -37,6 +40,11 @@ func AwaitServices(
 	if len(ids) == 0 {
 		return nil
 	}
+	begin := time.Now()
+	isOver := func(h *serviceHealth) bool {
+		mayBeOutdated := len(h.faulty) > 0 && time.Since(begin) < reactionTime
+		return h.err == nil && len(h.starting) == 0 && !mayBeOutdated
+	}
 	last, err := wait.Until(ctx, wait.Config[*serviceHealth]{
 		Source: wait.Poll(restartInterval, func(ctx context.Context) *serviceHealth {
 			r, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
@@ -45,7 +53,7 @@ func AwaitServices(
 			}
 			return healthOfServices(r.Stacks, ids)
 		}),
-		Goal:    func(h *serviceHealth) bool { return h.err == nil && len(h.starting) == 0 },
+		Goal:    isOver,
 		Timeout: wait.AtMost(timeout, restartTimeout),
 		Refresh: wait.Lines(progress, (*serviceHealth).pending),
 	})
@@ -91,6 +99,9 @@ func (h *serviceHealth) add(id string, v verdict.Verdict) {
 func (h *serviceHealth) pending() string {
 	if h.err != nil {
 		return withReason("Waiting for the cluster", clients.Explain(h.err))
+	}
+	if len(h.starting) == 0 {
+		return "" // its faults may be outdated
 	}
 	return "Waiting while " + strings.Join(h.starting, "; ")
 }
