@@ -3812,11 +3812,13 @@ type VolumeStatus struct {
 	Problem   string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`                       // why tasks can't use it; empty: they can
 	Advice    string                 `protobuf:"bytes,9,opt,name=advice,proto3" json:"advice,omitempty"`                         // the commands that resolve the problem
 	// Empty without a row; else: ok | new | missing | unowned | outdated | split | unreachable | stranded | trash
-	Condition  string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
-	Unpinned   bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"`                      // its stack declares it as the same on every node, so it never has to move
-	Asleep     bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`                          // one of its slots belongs to a sleeping service
-	Unused     bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`                          // no service or job uses it, or would at its next start; `condition` may still be ok
-	Note       string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`                               // a warning that its stack hasn't chosen between one copy and a copy for each node
+	Condition string `protobuf:"bytes,10,opt,name=condition,proto3" json:"condition,omitempty"`
+	Unpinned  bool   `protobuf:"varint,11,opt,name=unpinned,proto3" json:"unpinned,omitempty"` // its stack declares it as the same on every node, so it never has to move
+	Asleep    bool   `protobuf:"varint,12,opt,name=asleep,proto3" json:"asleep,omitempty"`     // one of its slots belongs to a sleeping service
+	Unused    bool   `protobuf:"varint,13,opt,name=unused,proto3" json:"unused,omitempty"`     // no service or job uses it, or would at its next start; `condition` may still be ok
+	// A warning that its stack hasn't chosen between one copy and a copy for each node. In the trash: that its node was
+	// removed.
+	Note       string `protobuf:"bytes,14,opt,name=note,proto3" json:"note,omitempty"`
 	Replica    bool   `protobuf:"varint,16,opt,name=replica,proto3" json:"replica,omitempty"`                        // its stack declares that its service can fill it again from its peers
 	AdviceCode string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"` // as in BackupStatus
 	// If `advice` also says how to do without the data of a node that is down: the advice without those steps.
@@ -3826,7 +3828,9 @@ type VolumeStatus struct {
 	SaferNode string        `protobuf:"bytes,20,opt,name=safer_node,json=saferNode,proto3" json:"safer_node,omitempty"`
 	Steps     []*AdviceStep `protobuf:"bytes,21,rep,name=steps,proto3" json:"steps,omitempty"` // `advice` as data, or the move to `safer_node`; older engines send none
 	// How to retry its failed operation, or to reverse a restore that is stuck. Older engines send none.
-	Retry         *Advice `protobuf:"bytes,22,opt,name=retry,proto3" json:"retry,omitempty"`
+	Retry *Advice `protobuf:"bytes,22,opt,name=retry,proto3" json:"retry,omitempty"`
+	// Set if its node names it as a cause of a disk's shortage, and it can move: the move to a node that has room.
+	MoreRoom      *Advice `protobuf:"bytes,23,opt,name=more_room,json=moreRoom,proto3" json:"more_room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4011,6 +4015,13 @@ func (x *VolumeStatus) GetSteps() []*AdviceStep {
 func (x *VolumeStatus) GetRetry() *Advice {
 	if x != nil {
 		return x.Retry
+	}
+	return nil
+}
+
+func (x *VolumeStatus) GetMoreRoom() *Advice {
+	if x != nil {
+		return x.MoreRoom
 	}
 	return nil
 }
@@ -12956,7 +12967,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf8\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x05\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -12985,7 +12996,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"safer_node\x18\x14 \x01(\tR\tsaferNode\x12)\n" +
 	"\x05steps\x18\x15 \x03(\v2\x13.orch.v1.AdviceStepR\x05steps\x12%\n" +
-	"\x05retry\x18\x16 \x01(\v2\x0f.orch.v1.AdviceR\x05retryB\a\n" +
+	"\x05retry\x18\x16 \x01(\v2\x0f.orch.v1.AdviceR\x05retry\x12,\n" +
+	"\tmore_room\x18\x17 \x01(\v2\x0f.orch.v1.AdviceR\bmoreRoomB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -14237,367 +14249,368 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	220, // 83: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
 	228, // 84: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
 	227, // 85: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
-	209, // 86: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	220, // 87: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	220, // 88: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	208, // 89: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	45,  // 90: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	220, // 91: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	209, // 92: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	52,  // 93: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	56,  // 94: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	55,  // 95: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	235, // 96: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	209, // 97: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	236, // 98: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
-	220, // 99: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	237, // 100: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	238, // 101: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	239, // 102: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 103: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	240, // 104: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	230, // 105: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	223, // 106: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	201, // 107: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	225, // 108: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	241, // 109: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	242, // 110: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	209, // 111: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	243, // 112: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	244, // 113: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 114: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	245, // 115: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	246, // 116: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	246, // 117: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	209, // 118: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	246, // 119: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	223, // 120: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 121: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	209, // 122: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	209, // 123: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 124: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 125: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 126: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	217, // 127: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	217, // 128: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	219, // 129: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	208, // 130: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	209, // 131: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	247, // 132: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 133: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	208, // 134: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	93,  // 135: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
-	93,  // 136: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
-	94,  // 137: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
-	17,  // 138: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	97,  // 139: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	98,  // 140: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	230, // 141: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	202, // 142: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	99,  // 143: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	210, // 144: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	104, // 145: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	248, // 146: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	209, // 147: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	249, // 148: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	209, // 149: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	217, // 150: orch.v1.Event.source:type_name -> orch.v1.Source
-	107, // 151: orch.v1.Event.follows:type_name -> orch.v1.Event
-	250, // 152: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 153: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	251, // 154: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	251, // 155: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	203, // 156: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	252, // 157: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	232, // 158: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	230, // 159: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 160: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	204, // 161: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	253, // 162: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	232, // 163: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	132, // 164: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	205, // 165: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	254, // 166: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	208, // 167: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	255, // 168: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	209, // 169: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	206, // 170: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	208, // 171: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	255, // 172: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	256, // 173: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	256, // 174: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	255, // 175: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	208, // 176: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	257, // 177: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	258, // 178: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	258, // 179: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	259, // 180: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	166, // 181: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	260, // 182: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	169, // 183: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	261, // 184: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	167, // 185: orch.v1.RouteStatus.own_certificate:type_name -> orch.v1.OwnCertificateStatus
-	209, // 186: orch.v1.OwnCertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	168, // 187: orch.v1.OwnCertificateStatus.problems:type_name -> orch.v1.OwnCertificateProblem
-	209, // 188: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	209, // 189: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	209, // 190: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	262, // 191: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	263, // 192: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	264, // 193: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	265, // 194: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	266, // 195: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	267, // 196: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	268, // 197: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	227, // 198: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
-	269, // 199: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 200: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 201: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 202: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	270, // 203: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	271, // 204: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	272, // 205: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	273, // 206: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	274, // 207: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	275, // 208: orch.v1.ClusterService.ListImageStandings:input_type -> orch.v1.ListImageStandingsRequest
-	276, // 209: orch.v1.ClusterService.SetTagChecks:input_type -> orch.v1.SetTagChecksRequest
-	277, // 210: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	278, // 211: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	279, // 212: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	280, // 213: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	281, // 214: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 215: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 216: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 217: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 218: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 219: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 220: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 221: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	282, // 222: orch.v1.ClusterService.GetHistory:input_type -> orch.v1.GetHistoryRequest
-	33,  // 223: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 224: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 225: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 226: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 227: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 228: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 229: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 230: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 231: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 232: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 233: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 234: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 235: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 236: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 237: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 238: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 239: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 240: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	283, // 241: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	284, // 242: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	285, // 243: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	286, // 244: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	287, // 245: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	288, // 246: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	289, // 247: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	290, // 248: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	291, // 249: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 250: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 251: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 252: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 253: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 254: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 255: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	292, // 256: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
-	64,  // 257: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 258: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 259: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 260: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 261: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 262: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 263: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 264: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 265: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 266: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 267: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 268: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 269: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 270: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 271: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	293, // 272: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	294, // 273: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 274: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 275: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 276: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 277: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 278: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 279: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 280: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 281: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	170, // 282: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	172, // 283: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	174, // 284: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	176, // 285: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	178, // 286: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	180, // 287: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	182, // 288: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	295, // 289: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	296, // 290: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	297, // 291: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	186, // 292: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	188, // 293: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	184, // 294: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 295: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 296: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 297: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 298: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 299: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 300: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 301: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 302: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 303: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 304: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 305: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 306: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 307: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 308: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 309: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 310: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 311: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 312: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 313: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 314: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 315: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 316: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 317: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 318: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	189, // 319: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 320: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 321: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 322: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 323: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	298, // 324: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	299, // 325: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	300, // 326: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	301, // 327: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	302, // 328: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	303, // 329: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
-	304, // 330: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
-	305, // 331: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	306, // 332: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	307, // 333: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	308, // 334: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	309, // 335: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 336: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 337: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 338: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 339: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 340: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 341: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 342: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	310, // 343: orch.v1.ClusterService.GetHistory:output_type -> orch.v1.GetHistoryResponse
-	34,  // 344: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 345: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 346: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 347: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 348: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 349: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 350: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 351: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 352: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 353: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 354: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 355: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 356: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 357: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 358: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 359: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 360: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 361: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	311, // 362: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	312, // 363: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	313, // 364: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	314, // 365: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	315, // 366: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	316, // 367: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	317, // 368: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	318, // 369: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	319, // 370: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 371: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 372: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 373: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 374: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 375: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 376: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 377: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
-	13,  // 378: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 379: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 380: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 381: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 382: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 383: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 384: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 385: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 386: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 387: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 388: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 389: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	320, // 390: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 391: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 392: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	293, // 393: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	321, // 394: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 395: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 396: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 397: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 398: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 399: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 400: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 401: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 402: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	171, // 403: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	173, // 404: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	175, // 405: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	177, // 406: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	179, // 407: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	181, // 408: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	183, // 409: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	322, // 410: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	323, // 411: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	324, // 412: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	187, // 413: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	187, // 414: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 415: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 416: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 417: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 418: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 419: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 420: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 421: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 422: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 423: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	325, // 424: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 425: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 426: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 427: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 428: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 429: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 430: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 431: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 432: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 433: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 434: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	257, // 435: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 436: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	258, // 437: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 438: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 439: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	190, // 440: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 441: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	321, // [321:442] is the sub-list for method output_type
-	200, // [200:321] is the sub-list for method input_type
-	200, // [200:200] is the sub-list for extension type_name
-	200, // [200:200] is the sub-list for extension extendee
-	0,   // [0:200] is the sub-list for field type_name
+	227, // 86: orch.v1.VolumeStatus.more_room:type_name -> orch.v1.Advice
+	209, // 87: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	220, // 88: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	220, // 89: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	208, // 90: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	45,  // 91: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	220, // 92: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	209, // 93: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	52,  // 94: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	56,  // 95: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	55,  // 96: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	235, // 97: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	209, // 98: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	236, // 99: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	220, // 100: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	237, // 101: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	238, // 102: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	239, // 103: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 104: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	240, // 105: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	230, // 106: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	223, // 107: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	201, // 108: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	225, // 109: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	241, // 110: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	242, // 111: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	209, // 112: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	243, // 113: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	244, // 114: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 115: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	245, // 116: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	246, // 117: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	246, // 118: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	209, // 119: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	246, // 120: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	223, // 121: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 122: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	209, // 123: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	209, // 124: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 125: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 126: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 127: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	217, // 128: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	217, // 129: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	219, // 130: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	208, // 131: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	209, // 132: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	247, // 133: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 134: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	208, // 135: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	93,  // 136: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
+	93,  // 137: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
+	94,  // 138: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
+	17,  // 139: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	97,  // 140: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	98,  // 141: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	230, // 142: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	202, // 143: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	99,  // 144: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	210, // 145: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	104, // 146: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	248, // 147: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	209, // 148: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	249, // 149: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	209, // 150: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	217, // 151: orch.v1.Event.source:type_name -> orch.v1.Source
+	107, // 152: orch.v1.Event.follows:type_name -> orch.v1.Event
+	250, // 153: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 154: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	251, // 155: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	251, // 156: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	203, // 157: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	252, // 158: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	232, // 159: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	230, // 160: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 161: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	204, // 162: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	253, // 163: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	232, // 164: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	132, // 165: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	205, // 166: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	254, // 167: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	208, // 168: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	255, // 169: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	209, // 170: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	206, // 171: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	208, // 172: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	255, // 173: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	256, // 174: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	256, // 175: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	255, // 176: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	208, // 177: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	257, // 178: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	258, // 179: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	258, // 180: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	259, // 181: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	166, // 182: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	260, // 183: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	169, // 184: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	261, // 185: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	167, // 186: orch.v1.RouteStatus.own_certificate:type_name -> orch.v1.OwnCertificateStatus
+	209, // 187: orch.v1.OwnCertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	168, // 188: orch.v1.OwnCertificateStatus.problems:type_name -> orch.v1.OwnCertificateProblem
+	209, // 189: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	209, // 190: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	209, // 191: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	262, // 192: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	263, // 193: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	264, // 194: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	265, // 195: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	266, // 196: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	267, // 197: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	268, // 198: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	227, // 199: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
+	269, // 200: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 201: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 202: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 203: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	270, // 204: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	271, // 205: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	272, // 206: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	273, // 207: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	274, // 208: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	275, // 209: orch.v1.ClusterService.ListImageStandings:input_type -> orch.v1.ListImageStandingsRequest
+	276, // 210: orch.v1.ClusterService.SetTagChecks:input_type -> orch.v1.SetTagChecksRequest
+	277, // 211: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	278, // 212: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	279, // 213: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	280, // 214: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	281, // 215: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 216: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 217: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 218: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 219: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 220: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 221: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 222: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	282, // 223: orch.v1.ClusterService.GetHistory:input_type -> orch.v1.GetHistoryRequest
+	33,  // 224: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 225: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 226: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 227: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 228: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 229: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 230: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 231: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 232: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 233: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 234: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 235: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 236: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 237: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 238: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 239: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 240: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 241: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	283, // 242: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	284, // 243: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	285, // 244: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	286, // 245: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	287, // 246: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	288, // 247: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	289, // 248: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	290, // 249: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	291, // 250: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 251: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 252: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 253: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 254: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 255: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 256: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	292, // 257: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
+	64,  // 258: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 259: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 260: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 261: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 262: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 263: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 264: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 265: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 266: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 267: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 268: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 269: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 270: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 271: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 272: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	293, // 273: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	294, // 274: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 275: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 276: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 277: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 278: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 279: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 280: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 281: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 282: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	170, // 283: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	172, // 284: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	174, // 285: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	176, // 286: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	178, // 287: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	180, // 288: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	182, // 289: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	295, // 290: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	296, // 291: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	297, // 292: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	186, // 293: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	188, // 294: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	184, // 295: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 296: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 297: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 298: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 299: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 300: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 301: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 302: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 303: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 304: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 305: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 306: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 307: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 308: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 309: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 310: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 311: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 312: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 313: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 314: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 315: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 316: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 317: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 318: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 319: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	189, // 320: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 321: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 322: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 323: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 324: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	298, // 325: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	299, // 326: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	300, // 327: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	301, // 328: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	302, // 329: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	303, // 330: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
+	304, // 331: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
+	305, // 332: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	306, // 333: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	307, // 334: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	308, // 335: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	309, // 336: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 337: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 338: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 339: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 340: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 341: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 342: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 343: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	310, // 344: orch.v1.ClusterService.GetHistory:output_type -> orch.v1.GetHistoryResponse
+	34,  // 345: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 346: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 347: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 348: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 349: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 350: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 351: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 352: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 353: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 354: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 355: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 356: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 357: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 358: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 359: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 360: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 361: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 362: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	311, // 363: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	312, // 364: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	313, // 365: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	314, // 366: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	315, // 367: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	316, // 368: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	317, // 369: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	318, // 370: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	319, // 371: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 372: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 373: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 374: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 375: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 376: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 377: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 378: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
+	13,  // 379: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 380: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 381: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 382: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 383: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 384: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 385: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 386: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 387: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 388: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 389: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 390: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	320, // 391: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 392: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 393: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	293, // 394: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	321, // 395: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 396: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 397: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 398: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 399: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 400: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 401: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 402: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 403: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	171, // 404: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	173, // 405: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	175, // 406: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	177, // 407: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	179, // 408: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	181, // 409: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	183, // 410: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	322, // 411: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	323, // 412: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	324, // 413: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	187, // 414: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	187, // 415: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 416: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 417: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 418: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 419: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 420: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 421: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 422: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 423: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 424: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	325, // 425: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 426: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 427: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 428: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 429: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 430: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 431: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 432: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 433: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 434: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 435: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	257, // 436: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 437: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	258, // 438: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 439: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 440: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	190, // 441: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 442: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	322, // [322:443] is the sub-list for method output_type
+	201, // [201:322] is the sub-list for method input_type
+	201, // [201:201] is the sub-list for extension type_name
+	201, // [201:201] is the sub-list for extension extendee
+	0,   // [0:201] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
