@@ -61,6 +61,13 @@ func (s service) shutdown() *api.ChangeVerdict {
 			return newChange(api.ChangeBlocked, why)
 		}
 	}
+	// The row of a removed service also stays until its consoles have ended.
+	for _, t := range s.view.ConsolesOf(s.row.Id) {
+		if why := s.faultOf(t, nil); why.cause != nil && !state.Wanted(t) {
+			why.cause.Text = "waiting for a console to stop: " + why.cause.Text
+			return newChange(api.ChangeBlocked, why)
+		}
+	}
 	if why := s.obstacleOfDependents(); why.cause != nil && slices.ContainsFunc(tasks, state.Wanted) {
 		return newChange(api.ChangeBlocked, why)
 	}
