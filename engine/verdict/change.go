@@ -61,8 +61,44 @@ func (s service) shutdown() *api.ChangeVerdict {
 			return newChange(api.ChangeBlocked, why)
 		}
 	}
+	// The row of a removed service also stays until its consoles have ended.
+	for _, t := range s.view.ConsolesOf(s.row.Id) {
+		if why := s.faultOf(t, nil); why.cause != nil && !state.Wanted(t) {
+			why.cause.Text = "waiting for a console to stop: " + why.cause.Text
+			return newChange(api.ChangeBlocked, why)
+		}
+	}
+	if why := s.obstacleOfDependents(); why.cause != nil && slices.ContainsFunc(tasks, state.Wanted) {
+		return newChange(api.ChangeBlocked, why)
+	}
 	text := cmp.Or(s.status.Reason, "removing it") // its last task has ended
 	return newChange(api.ChangeProgressing, fact{because(api.CauseTasks, text), s.status.Health.Since})
+}
+
+// obstacleOfDependents returns why a task that has to stop before the service's own can't, or the zero value. The
+// dependents in its stack stop first, and theirs before them. Only a task on a node that is down isn't waited for.
+func (s service) obstacleOfDependents() fact {
+	isStackStopped := s.view.Stack(s.row.Stack).GetStopped()
+	waiting := []*api.Service{s.row}
+	for i := 0; i < len(waiting); i++ {
+		for _, other := range s.view.Needing(waiting[i].Id) {
+			stopsFirst := other.Stack == s.row.Stack && (other.Removed || isStackStopped)
+			if !stopsFirst || slices.Contains(waiting, other) {
+				continue
+			}
+			waiting = append(waiting, other)
+			for t := range s.view.EachTaskOf(other.Id) {
+				if t.Status.GetUnobservedSince() == nil {
+					continue
+				}
+				if why := s.faultOf(t, nil); why.cause.GetCode() == api.CauseNodeFaulty {
+					why.cause.Text = t.SlotId + " has to stop first: " + why.cause.Text
+					return why
+				}
+			}
+		}
+	}
+	return fact{}
 }
 
 func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
@@ -105,7 +141,7 @@ func (s service) obstacleOfOp(op *api.Op) fact {
 	case api.OpWaitHealthy:
 		for _, slot := range rollout.AwaitedSlots(s.view, s.row, op) {
 			tasks := s.view.TasksIn(slot)
-			if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
+			if why := s.faultOf(awaitedTask(tasks), tasks); why.cause != nil {
 				return why
 			}
 			// The slot gets no task while the stuck replacements of others use up max_surge.
@@ -117,11 +153,34 @@ func (s service) obstacleOfOp(op *api.Op) fact {
 			}
 		}
 		return fact{}
+	case api.OpSurge:
+		return s.obstacleOfSurge()
 	case api.OpRun:
 		return s.obstacleOfJob(op.Text)
 	default: // the others end by time or by a result
 		return fact{}
 	}
+}
+
+// obstacleOfSurge returns the fault that keeps the tasks of an earlier surge in the slots that a new one needs, or the
+// zero value.
+func (s service) obstacleOfSurge() fact {
+	for slot, tasks := range s.view.SlotTasks(s.row.Id) {
+		if !state.SlotRoleOf(slot).IsRemoved() {
+			continue
+		}
+		for _, t := range tasks {
+			why := s.faultOf(t, tasks) // its node may be unable to confirm the stop
+			if why.cause == nil && state.Wanted(t) {
+				// An adopted canary serves until the regular slot has taken over.
+				why = s.obstacle(status.LeftOutOfRelease(s.view, s.row))
+			}
+			if why.cause != nil {
+				return why
+			}
+		}
+	}
+	return fact{}
 }
 
 // obstacleOfJob returns the fault of a job that the service's rollout waits for, or the zero value.

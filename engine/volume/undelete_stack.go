@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/internal/prose"
 )
 
 // lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the rows that the
@@ -23,9 +24,7 @@ func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, refuse(state.NotFound, "the trash has no data that a restore or a move of stack %q has "+
 			"replaced; `orch volume ls --trash` lists what it has", r.Volume)
 	}
-	newest := slices.MaxFunc(replaced, func(a, b *api.Volume) int {
-		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
-	})
+	newest := newestReplaced(v, replaced)
 	rows := withSameOperation(v, []*api.Volume{newest})
 	for _, other := range replaced {
 		if !slices.Contains(rows, other) && wereRecoveredTogether(v, newest, other) {
@@ -40,6 +39,45 @@ func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 		return nil, err
 	}
 	return rows, nil
+}
+
+// newestReplaced returns one of the rows that the last operation has replaced. A move that was already under way
+// doesn't come after a restore, even if it commits later, as it does at once if the restore stops the tasks that it has
+// been waiting to stop. The plan of that restore has promised that `orch volume undelete STACK` reverses it.
+func newestReplaced(v state.View, replaced []*api.Volume) *api.Volume {
+	byTime := func(a, b *api.Volume) int { return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime()) }
+	newest := slices.MaxFunc(replaced, byTime)
+	others := filter(replaced, func(row *api.Volume) bool { return moveOf(v, row) == nil })
+	if len(others) == 0 {
+		return newest
+	}
+	other := slices.MaxFunc(others, byTime)
+	beganLater := func(row *api.Volume) bool {
+		move := moveOf(v, row)
+		return move != nil && !move.StartedAt.AsTime().Before(other.Trash.At.AsTime())
+	}
+	if slices.ContainsFunc(replaced, beganLater) {
+		return newest
+	}
+	return other
+}
+
+// moveOf returns the move that has put a copy into the trash, if that is still its volume's newest operation; or nil.
+func moveOf(v state.View, old *api.Volume) *api.VolumeOperation {
+	if old.Trash.ReasonPhrase.GetCode() != phrase.MovedTo("").Code {
+		return nil
+	}
+	return operationOf(v, old)
+}
+
+// operationOf returns the operation that has put a copy into the trash, if that is still its volume's newest; or nil.
+func operationOf(v state.View, old *api.Volume) *api.VolumeOperation {
+	for _, row := range filter(v.Copies(old.Id), isLive) {
+		if row.Operation.GetId() == old.Trash.Operation {
+			return row.Operation
+		}
+	}
+	return nil
 }
 
 // maxRecoveryGap is how far apart two recoveries from one node may start, and still be reversed together. Orphaned
@@ -62,12 +100,7 @@ func recoveryOf(v state.View, orphan *api.Volume) *api.VolumeOperation {
 	if !state.IsOrphaned(orphan) || isBeingPurged(orphan) {
 		return nil
 	}
-	for _, row := range filter(v.Copies(orphan.Id), isLive) {
-		if row.Operation.GetId() == orphan.Trash.Operation {
-			return row.Operation
-		}
-	}
-	return nil
+	return operationOf(v, orphan)
 }
 
 // withoutHistories leaves out the older copies of histories, which lack what has been recorded since.
@@ -89,9 +122,9 @@ func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
 		// Going on to an earlier operation would take data back that the operator may not have in mind.
 		if len(others) == 0 || isTied {
 			return nil, refuse(state.InUse, "the last operation on stack %q has replaced volume %q, which is a "+
-				"history and would lose what it has recorded since: `%s` reverses it anyway. To reverse an earlier "+
+				"history and would lose what it has recorded since: to reverse it anyway, %s. To reverse an earlier "+
 				"operation, name one of its volumes from `orch volume ls --trash`",
-				history.Stack(), history.Id, UndeleteCommand(v, history))
+				history.Stack(), history.Id, wayToUndelete(v, history))
 		}
 	}
 	return others, nil
@@ -104,8 +137,8 @@ func checkNoUndeleteInProgress(v state.View, rows []*api.Volume, now time.Time) 
 		isInProgress := func(c *api.Volume) bool { return isBeingUndeleted(v, c, row.Trash.GetPauses(), now) }
 		if slices.ContainsFunc(v.Copies(row.Id), isInProgress) {
 			return refuse(state.InUse, "an undelete of stack %q is in progress, so nothing was changed: `orch ps` "+
-				"shows when its tasks are ready; to reverse that undelete, run `%s`",
-				row.Stack(), UndeleteCommand(v, row))
+				"shows when its tasks are ready; to reverse that undelete, %s",
+				row.Stack(), wayToUndelete(v, row))
 		}
 	}
 	return nil
@@ -142,6 +175,21 @@ func isStarting(v state.View, service string) bool {
 // UndeleteCommand returns the command that takes exactly this copy out of the trash, with the rest of its operation.
 func UndeleteCommand(v state.View, row *api.Volume) string {
 	return fmt.Sprintf("orch volume undelete %s %s", row.Id, flagsOf(row, v.Copies(row.Id)))
+}
+
+// wayToUndelete returns "run" and the commands that take some copies out of the trash. If one of them would be refused,
+// it says what has to come first instead.
+func wayToUndelete(v state.View, rows ...*api.Volume) string {
+	var commands []string
+	for _, row := range rows {
+		// The operator and the time only go into the change, which is dropped.
+		if _, err := Undelete(v, RequestFor(row, v.Copies(row.Id)), "", time.Time{}); err != nil {
+			return "resolve this first: " + err.Error()
+		}
+		commands = append(commands, "`"+UndeleteCommand(v, row)+"`")
+	}
+	slices.Sort(commands)
+	return "run " + prose.List(slices.Compact(commands)) // the copies of several replicas may lead to the same one
 }
 
 // IsLastReplaced reports whether `orch volume undelete STACK` means a copy.
