@@ -218,6 +218,7 @@
 //	    volume_move_stop_has_a_deadline volume_move_fails_after_the_commit TestMoveSurvivesAnyFault
 //	restores and recoveries; a node that returns never gets its task back:
 //	    volume_restore volume_restore_chooses volume_recover volume_recover_of_a_global_service
+//	    volume_recover_without_an_image
 //	    TestRestoreSurvivesAnyFault TestRecoveryAndTheReturnOfItsNode TestRestoresKeepData
 //	no task starts on a new volume that a restore hasn't filled:
 //	    volume_restore_before_the_start volume_unfilled_beside_other_copies volume_stays_unfilled
