@@ -41,8 +41,12 @@ stack("shop", services = [db])`
 
 	f.kill("n2") // its task runs on, as on a host that is only cut off
 	f.eventually("it is down", func() bool { return strings.Contains(f.on("n1", "volume", "ls"), "which is down") })
-	if out := f.on("n1", "volume", "ls") + f.on("n1", "ps"); strings.Contains(out, "orch volume ") {
-		t.Errorf("the node may only be rebooting, but orch suggests giving up its data:\n%s", out)
+	// The node may only be rebooting. So the recovery has a condition, and nothing suggests giving up the data.
+	const recovery = "if you know that it is gone for good, `orch volume recover shop/data`"
+	out := f.on("n1", "volume", "ls") + f.on("n1", "ps")
+	e2e.Says(t, out, recovery)
+	if strings.Contains(strings.Replace(out, recovery, "", 1), "orch volume ") {
+		t.Errorf("orch suggests more than the recovery:\n%s", out)
 	}
 	f.refused("n1", "orch volume recover shop/data", "volume", "restore", "shop/data", "--yes")
 	e2e.Says(t, f.on("n1", "volume", "recover", "shop/data", "--yes"),
