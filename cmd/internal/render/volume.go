@@ -130,6 +130,9 @@ func printMoveStart(cmd *cobra.Command, move *api.VolumeMove) {
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Moving %s from %s to %s%s.\n",
 		SizedVolumes(move.Volumes...), move.From, move.To, with)
+	if len(move.Slots) > 0 {
+		cmd.PrintErrln("Those tasks stop for the last copy, and other services can't reach them meanwhile.")
+	}
 	if move.Warning != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s.\n", move.Warning)
 	}
