@@ -73,9 +73,9 @@ func RestoreAdvice(s *api.StackStatus, releases []*api.Release) string {
 	}
 	// The stack is stopped first, because no volume is restored while a rollout waits for an operator, and because a
 	// service that is still on the new image would change the restored data again. The rollback starts the stack.
-	advice := fmt.Sprintf("if the old image of %s doesn't start on the data that the new one has left, return to %s "+
-		"from before the refresh, which drops what was written since: run `orch stack stop %s`, then %s, then "+
-		"`orch stack rollback %[3]s %[5]d`",
+	advice := fmt.Sprintf("only if `orch logs %[3]s` shows that the old image of %[1]s can't use the data that the "+
+		"new one has left, return to %[2]s from before the refresh, which drops what was written since: run "+
+		"`orch stack stop %[3]s`, then %[4]s, then `orch stack rollback %[3]s %[5]d`",
 		prose.List(slices.Compact(services)), backups, s.Stack, strings.Join(restores, ", then "), lastGood)
 	keepsLaterCommits := func(h spec.History) bool {
 		isRestored := func(name string) bool { return slices.Contains(volumes, api.VolumeID(s.Stack, name)) }

@@ -68,8 +68,9 @@ func (r *Runtime) pullOnce(ctx context.Context, stack, ref string, progress func
 	})
 	if hasDigest(ref) && isUnknownManifest(err) {
 		return login, fmt.Errorf("%w; the registry doesn't have this digest, and may have deleted it after its tag "+
-			"moved: push that image again, or run `orch stack refresh %s` to use the tag's present image; if the "+
-			"playbook names the digest, deploy another one", r.explainPull(err, login), stack)
+			"moved: push that image again, or make sure that the tag has a working image and run "+
+			"`orch stack refresh %s`; if the playbook names the digest, deploy another one",
+			r.explainPull(err, login), stack)
 	}
 	if err != nil {
 		return login, r.explainPull(err, login)
