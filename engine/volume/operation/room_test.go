@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -66,4 +67,20 @@ func TestAStoppedStackKeepsNoRoom(t *testing.T) {
 	c.obey()
 	c.lead()
 	require.Equal(t, "n1", c.newestTask("blog/web.1").NodeId)
+}
+
+func TestAStacksRestoreThatLacksRoomDoesNotAdviseAnotherNode(t *testing.T) {
+	for availability, advice := range map[string]string{
+		api.NodeActive: "free; make room there, or move the volume to another node with `orch volume move shop/data-1`",
+		api.NodeDrain:  "free; make room there, and run the same restore again",
+	} {
+		c := newShop(t, 1)
+		c.setNode(&api.SetNode{Id: "n2", Availability: availability})
+		c.start(c.askShopReplay())
+		c.finishRuns(&api.BackupWork{Error: "the disk has less than 64 MiB free: " + volumeop.MakeRoomAdvice})
+		c.lead()
+		reason := phrase.Reason(c.row("data-1").Operation)
+		require.Contains(t, reason, advice)
+		require.NotContains(t, reason, "--node")
+	}
 }

@@ -53,10 +53,14 @@ func (r *runner) endedRun() *ending {
 func (r *runner) failureOfRun(row *api.Volume, cause *api.Phrase) *ending {
 	op := row.Operation
 	why := phrase.WorkFailed(row.Id, r.nodeName(op.Target), cause)
-	if isOutOfRoom(r.runOf(row).Work.GetError()) {
+	workError := r.runOf(row).Work.GetError()
+	mayBeInGap := op.StackStopped && op.Replay.GetUntil() != nil && op.Kind == api.OperationRestore
+	switch {
+	case isOutOfRoom(workError) && op.OfStack:
+		why = r.withTrashHint(r.noRoomForStack(row, workError), op.Target)
+	case isOutOfRoom(workError):
 		why = r.withTrashHint(why, op.Target)
-	}
-	if op.StackStopped && op.Replay.GetUntil() != nil && op.Kind == api.OperationRestore {
+	case mayBeInGap:
 		why = phrase.ReplayOfStoppedStack(row.Stack(), why)
 	}
 	if op.Replay != nil {

@@ -136,6 +136,17 @@ func isOutOfRoom(workError string) bool {
 	return strings.Contains(workError, volumeop.MakeRoomAdvice) || strings.Contains(workError, enospc)
 }
 
+// noRoomForStack says that a row's node lacks the room for the restore of its stack. The node advises --node, which
+// such a restore refuses. A restore of the volume alone accepts it, but never replays a history.
+func (r *runner) noRoomForStack(row *api.Volume, workError string) *api.Phrase {
+	cause := strings.Replace(workError, ": "+volumeop.MakeRoomAdvice, "", 1)
+	why := phrase.WorkFailed(row.Id, r.nodeName(row.Operation.Target), phrase.Quote(cause))
+	if NodeWithRoom(r.view, row) == nil {
+		return phrase.WithAdvice(why, phrase.MakeRoomHint)
+	}
+	return phrase.WithAdvice(why, phrase.MakeRoomOrMove(row.Id))
+}
+
 // withTrashHint adds to a node's lack of room how to empty its trash, if that has any data.
 func (r *runner) withTrashHint(why *api.Phrase, node string) *api.Phrase {
 	trash := filter(r.view.VolumesAt(node), volume.CanFreeRoom)
