@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"fmt"
 	"slices"
 
 	"orch/engine/api"
@@ -40,13 +41,15 @@ func checkPresent(v state.View, row *api.Volume) error {
 	if err := checkNotPartialSnapshot(row); err != nil {
 		return err
 	}
+	what := fmt.Sprintf("volume %q", row.Id)
+	if row.InTrash() { // the volume itself may be in use on another node
+		what = "the copy of " + what + " in the trash"
+	}
 	switch {
 	case v.Node(row.NodeId) == nil:
-		return refuse(state.InUse, "volume %q is on node %q, which was removed: join its host again first",
-			row.Id, row.NodeName)
+		return refuse(state.InUse, "%s is on node %q, which was removed: join its host again first", what, row.NodeName)
 	case row.Missing:
-		return refuse(state.InUse, "volume %q is gone from node %q: put it back first", row.Id,
-			row.NodeName)
+		return refuse(state.InUse, "%s is gone from node %q: put it back first", what, row.NodeName)
 	case !row.Exists && !row.Unowned:
 		return refuse(state.InUse, "volume %q on node %q has no data yet",
 			row.Id, row.NodeName)

@@ -14,6 +14,11 @@ func TestAStackComesBackAsOne(t *testing.T) {
 			"orch volume undelete shop => (?s)Restored volume shop/data on n2.*Restored volume shop/uploads on n3",
 			"wait 2m", serves,
 		},
+		"from a restore that lacks room at first": {
+			"wait 10m", "fill n2",
+			"orch volume restore shop => (?s)error: .*`orch volume move shop/data`, and then run the same restore",
+			"orch volume move shop/data", "orch volume restore shop => Restored shop/data, shop/uploads", serves,
+		},
 		"unless that is cancelled": {
 			"orch volume restore shop --detach &", "orch volume restore shop --cancel => (?s)shop/data.*shop/uploads",
 			"orch volume undelete shop --node n2 => error: .*need a volume",
@@ -38,6 +43,7 @@ func TestAStackComesBackAsOne(t *testing.T) {
 		"and its old copy isn't on a new node with that name": {
 			"down n3", "wait 10m", "orch volume recover --from n3", "orch node rm n3", "wipe n3",
 			"orch volume ls --trash => its node was removed; orphaned",
+			`orch volume undelete shop => the copy of volume "shop/uploads" in the trash is on node "n3", which was`,
 			"up n3", "orch volume ls --trash => it was on an earlier node n3, which was removed; orphaned",
 		},
 		"without a volume that nothing uses": {
