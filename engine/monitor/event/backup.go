@@ -41,7 +41,9 @@ func backupRunEvents(before, run *api.BackupRun) []*api.Event {
 	case run.Work.GetRefuted(): // the backup itself is bad, and not just the attempt to check it
 		return runEvent(run, "refuted", fmt.Sprintf("backup %s failed its check: %s", run.Backup.ShortID(), why))
 	case run.Outcome == api.OutcomeFailed && run.Failures == 0: // Failures only counts the runs before this one
-		return runEvent(run, "failed", what+" failed: "+why)
+		events := runEvent(run, "failed", what+" failed: "+why)
+		events[0].Routine = wasOvertaken(run)
+		return events
 	case run.Outcome == api.OutcomeFailed: // a type of its own, so that retries don't flood the webhooks
 		return runEvent(run, "failed_again", fmt.Sprintf("%s failed %d times in a row: %s", what, run.Failures+1, why))
 	}
@@ -49,6 +51,12 @@ func backupRunEvents(before, run *api.BackupRun) []*api.Event {
 		return events
 	}
 	return successEvent(run)
+}
+
+// wasOvertaken reports whether a scheduled run has failed because its volume has changed, as by an undelete or a move.
+// It is retried. If the data was lost instead, or the retry fails too, a problem reports that.
+func wasOvertaken(run *api.BackupRun) bool {
+	return run.By == "" && phrase.ReasonOf(run).GetCode() == phrase.RowChanged("").Code
 }
 
 // repositoryEvents returns what a run that has succeeded has found wrong with its repository.

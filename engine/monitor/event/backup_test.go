@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/backup"
@@ -13,6 +14,7 @@ import (
 	"orch/engine/monitor/webhook"
 	"orch/engine/simulate"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 func TestEventsOfBackups(t *testing.T) {
@@ -91,5 +93,18 @@ func TestAnotherWriterIsReportedDaily(t *testing.T) {
 			require.Equal(t, "backup.other_writer", e.Type)
 			require.True(t, webhook.Wants(&api.Webhook{}, e))
 		}
+	}
+}
+
+func TestAScheduledBackupThatAnUndeleteInterruptsRaisesNoAlarm(t *testing.T) {
+	for by, isSent := range map[string]bool{"": false, "ann": true} {
+		before := &api.BackupRun{Subject: "s/data", Kind: api.RunBackup, By: by}
+		after := proto.CloneOf(before)
+		after.Outcome = api.OutcomeFailed
+		after.ReasonPhrase = phrase.RowChanged("s/data")
+		events := event.Describe(state.Delta{Before: before, After: after})
+		require.Len(t, events, 1)
+		require.Equal(t, isSent, webhook.Wants(&api.Webhook{}, events[0]))
+		require.True(t, webhook.Wants(&api.Webhook{On: []string{"backup.failed"}}, events[0]))
 	}
 }
