@@ -4296,6 +4296,7 @@ type VolumeResponse struct {
 	Volumes       []*Volume              `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`     // the rows that were changed, as they are now
 	Forgotten     []*Volume              `protobuf:"bytes,2,rep,name=forgotten,proto3" json:"forgotten,omitempty"` // the rows that were deleted, as they were
 	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`     // undelete: that a service can't run on the copy's node; adopt: which copies stay; may be empty
+	Reverses      string                 `protobuf:"bytes,4,opt,name=reverses,proto3" json:"reverses,omitempty"`   // undelete: a sentence about the operation that it reverses; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4347,6 +4348,13 @@ func (x *VolumeResponse) GetForgotten() []*Volume {
 func (x *VolumeResponse) GetWarning() string {
 	if x != nil {
 		return x.Warning
+	}
+	return ""
+}
+
+func (x *VolumeResponse) GetReverses() string {
+	if x != nil {
+		return x.Reverses
 	}
 	return ""
 }
@@ -13020,11 +13028,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x12\n" +
 	"\x04only\x18\x05 \x01(\bR\x04only\x12\x14\n" +
 	"\x05force\x18\x06 \x01(\bR\x05forceB\r\n" +
-	"\v_generation\"\x84\x01\n" +
+	"\v_generation\"\xa0\x01\n" +
 	"\x0eVolumeResponse\x12)\n" +
 	"\avolumes\x18\x01 \x03(\v2\x0f.orch.v1.VolumeR\avolumes\x12-\n" +
 	"\tforgotten\x18\x02 \x03(\v2\x0f.orch.v1.VolumeR\tforgotten\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\"\x9b\x01\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\x12\x1a\n" +
+	"\breverses\x18\x04 \x01(\tR\breverses\"\x9b\x01\n" +
 	"\x11MoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +

@@ -19,8 +19,15 @@ import (
 func (s *Server) UndeleteVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	out, err := s.commitDecision(ctx, r.Msg, volume.Undelete)
+	var reversal string // only the state before the change says why the copies are in the trash
+	undelete := func(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
+		c, err := volume.Undelete(v, r, by, now)
+		reversal = volume.Reversal(v, c.GetPut())
+		return c, err
+	}
+	out, err := s.commitDecision(ctx, r.Msg, undelete)
 	if err == nil {
+		out.Reverses = reversal
 		out.Warning = volume.UndeleteWarning(s.Store.View(), out.Volumes)
 	}
 	return respond(out, err)

@@ -38,13 +38,38 @@ func historyWarnings(v state.View, changed []*api.Volume) (warnings []string) {
 // lossWarning says what a database loses when an undelete replaces a row's data.
 func lossWarning(replaced *api.Volume, changed []*api.Volume) string {
 	loss := fmt.Sprintf("what was written to volume %q since its data was last replaced goes to the trash", replaced.Id)
-	isLaterReplay := func(row *api.Volume) bool {
-		return row.Id == replaced.Id && row.Generation > replaced.Generation && row.Origin.GetReplay() != nil
-	}
-	if slices.ContainsFunc(changed, isLaterReplay) {
-		return "this applies a restore again that an earlier undelete has reversed, and " + loss
+	for _, row := range changed {
+		if row.Id != replaced.Id || row.Generation <= replaced.Generation {
+			continue
+		}
+		if what := reappliedOperation(replaced, row); what != "" {
+			return "this applies " + what + " again that an earlier undelete has reversed, and " + loss
+		}
 	}
 	return loss
+}
+
+// reappliedOperation names what has led from a copy to a later one, such as "a move", or returns "" if that is unknown.
+func reappliedOperation(earlier, later *api.Volume) string {
+	var kind string // a row only keeps its newest operation, which may not be the one that has filled it
+	if op := later.Operation; op.Committed() && op.Generation == later.Generation {
+		kind = op.Kind
+	}
+	// A move keeps a row's origin, so the replay may be from before both copies.
+	wasReplayed := later.Origin.GetReplay() != nil && later.Origin.Generation > earlier.Generation
+	switch {
+	case kind == api.OperationRestore:
+		return "a restore"
+	case kind == api.OperationRecover:
+		return "a recovery"
+	case kind == api.OperationImport:
+		return "an import"
+	case wasReplayed: // it matters more than a move that has followed it
+		return "a restore or a recovery"
+	case kind == api.OperationMove:
+		return "a move"
+	}
+	return ""
 }
 
 // postgresWarnings says how postgres() may react to an undelete, which the state doesn't show. archive is the name of

@@ -123,6 +123,9 @@ func describeUndelete(f url.Values, planned *plannedUndelete, sizes volumeSizes)
 		style = danger
 		p.Text = append(p.Text, "They no longer see what was written since that copy was replaced.")
 	}
+	if r.Reverses != "" {
+		p.Text = append(p.Text, r.Reverses)
+	}
 	if pauses := render.PausesText(render.UndeletePauses(rows)); pauses != "" {
 		p.Text = append(p.Text, strings.Join(strings.Fields(pauses), " "))
 	}

@@ -62,6 +62,7 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		fmt.Fprint(cmd.OutOrStdout(), reversalLine(r.Msg))
 		for _, row := range r.Msg.Volumes {
 			if line := c.result(row); line != "" {
 				fmt.Fprintln(cmd.OutOrStdout(), line)
@@ -125,7 +126,7 @@ func (c copyChange) confirm(
 	}
 	if question := c.question(rows, func(row *api.Volume) string { return describeCopy(row, known) }); question != "" {
 		shownWarning = r.Msg.Warning
-		if err := cli.Confirm(cmd, false, warningLine(shownWarning)+question); err != nil {
+		if err := cli.Confirm(cmd, false, warningLine(shownWarning)+reversalLine(r.Msg)+question); err != nil {
 			return "", err
 		}
 	}
@@ -138,6 +139,14 @@ func (c copyChange) confirm(
 			"command again", request.Volume)
 	}
 	return shownWarning, nil
+}
+
+// reversalLine returns the line about the operation that an undelete reverses, or "".
+func reversalLine(r *api.VolumeResponse) string {
+	if r.Reverses == "" {
+		return ""
+	}
+	return r.Reverses + "\n"
 }
 
 func warningLine(warning string) string {

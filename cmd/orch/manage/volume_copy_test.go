@@ -16,14 +16,16 @@ import (
 // oneCopy is a cluster in which every request means the same row.
 type oneCopy struct {
 	clients.Cluster
-	row     *api.Volume
-	warning string
+	row      *api.Volume
+	warning  string
+	reverses string
 }
 
 func (c *oneCopy) PurgeVolume(
 	context.Context, *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	return connect.NewResponse(&api.VolumeResponse{Volumes: []*api.Volume{c.row}, Warning: c.warning}), nil
+	r := &api.VolumeResponse{Volumes: []*api.Volume{c.row}, Warning: c.warning, Reverses: c.reverses}
+	return connect.NewResponse(r), nil
 }
 
 func (*oneCopy) ListVolumes(
@@ -58,4 +60,8 @@ func TestTheQuestionAboutACopyHasTheWarning(t *testing.T) {
 	}
 	_, err := change.confirm(cmd, cluster, &api.VolumeRequest{Volume: "shop/data"})
 	require.ErrorContains(t, err, "Warning: db will wait.\nContinue?")
+
+	cluster.reverses = "This reverses the move."
+	_, err = change.confirm(cmd, cluster, &api.VolumeRequest{Volume: "shop/data"})
+	require.ErrorContains(t, err, "This reverses the move.\nContinue?")
 }
