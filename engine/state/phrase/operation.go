@@ -38,8 +38,8 @@ var (
 		"the node has data in the trash: `orch volume ls --trash` lists it, and if you don't need a copy, a command "+
 			"such as `orch volume purge %s %s` frees its room")
 	MakeRoomHint   = with0("make_room_hint", "make room there, and run the same restore again")
-	MakeRoomOrMove = with1[string]("make_room_or_move_hint", "make room there, or move the volume to another node with "+
-		"`orch volume move %s`, and then run the same restore again")
+	MakeRoomOrMove = with1[string]("make_room_or_move_hint", "make room there, or move the volume to another "+
+		"node with `orch volume move %s`, and then run the same restore again")
 
 	WorkFailed    = with3[string, string, *api.Phrase]("volume_work_failed", "volume %q on node %q: %s")
 	StepTimedOut  = with2[string, time.Duration]("volume_step_timed_out", "step %q didn't finish within %s")
