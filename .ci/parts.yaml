@@ -161,7 +161,7 @@
 
 - target: test-hosts
   run: [FirstChange]
-  time: 5m
+  time: 6m
   note: It builds earlier releases from Git's history.
   paths: [playbooks/compose, engine/clusterapi/draft, agent/runtime/projectfolder, cmd/e2e/hosts/upgrade_c*, cmd/e2e/hosts/testdata/checkouts.txtar]
 
