@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -19,16 +20,20 @@ import (
 func (s *Server) UndeleteVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	var reversal string // only the state before the change says why the copies are in the trash
+	var reversal, warning string // both need the state before the change
 	undelete := func(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error) {
 		c, err := volume.Undelete(v, r, by, now)
+		if err != nil {
+			return nil, err
+		}
 		reversal = volume.Reversal(v, c.GetPut())
-		return c, err
+		warning = advice.On(v, now).UndeleteWarning(c)
+		return c, nil
 	}
 	out, err := s.commitDecision(ctx, r.Msg, undelete)
 	if err == nil {
 		out.Reverses = reversal
-		out.Warning = volume.UndeleteWarning(s.Store.View(), out.Volumes)
+		out.Warning = warning
 	}
 	return respond(out, err)
 }

@@ -171,7 +171,7 @@ func TestUndeleteWarnsOfANodeThatItsServiceCannotUse(t *testing.T) {
 	_, err := d.world.Apply(d.stack, "run")
 	settle(err)
 	const want = `service "s/db" can't run on node "a", because it needs "node.name == b": it will wait until you ` +
-		"change that, or move the data with `orch volume move s/data --node a`"
+		"change that, or move the data with `orch volume move s/data`"
 	require.Equal(t, want, warning(dryRun))
 	require.Equal(t, want, warning(&api.VolumeRequest{Volume: "s/data"}))
 	require.Zero(t, d.world.Serving("s/db"))

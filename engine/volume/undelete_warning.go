@@ -3,21 +3,16 @@ package volume
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/state"
 )
 
-// UndeleteWarning says what an operator may not expect of an undelete, and what to do about it, or returns "". changed
-// has the rows as they are after the undelete.
-func UndeleteWarning(v state.View, changed []*api.Volume) string {
-	warnings := slices.Concat(unfitWarnings(v, changed), historyWarnings(v, changed), orphanWarnings(v, changed))
-	return strings.Join(warnings, "; ")
-}
+// What an operator may not expect of an undelete. changed has the rows as they are after it. Package advice puts the
+// warning together, because some parts name a command that it has to try first.
 
-// historyWarnings says what it means that a history, or a volume that has one, gets other data.
-func historyWarnings(v state.View, changed []*api.Volume) (warnings []string) {
+// HistoryWarnings says what it means that a history, or a volume that has one, gets other data.
+func HistoryWarnings(v state.View, changed []*api.Volume) (warnings []string) {
 	for _, row := range filter(changed, (*api.Volume).InTrash) {
 		if v.HistoryIn(row.Id) != nil {
 			warnings = append(warnings, fmt.Sprintf("volume %q is a history, and what only its present copy has "+
@@ -88,8 +83,9 @@ func postgresWarnings(v state.View, row *api.Volume, archive string) (warnings [
 		"`orch exec %s/%s pitr dismiss`, not `pitr restore`", row.Stack(), archive))
 }
 
-// orphanWarnings names the recovered volumes that stay as they are, although another recovery is reversed.
-func orphanWarnings(v state.View, changed []*api.Volume) (warnings []string) {
+// RemainingOrphans returns the old copies of the recovered volumes that stay as they are, although an undelete reverses
+// another recovery.
+func RemainingOrphans(v state.View, changed []*api.Volume) (orphans []*api.Volume) {
 	isReversedRecovery := func(row *api.Volume) bool {
 		return row.InTrash() && row.Operation.GetKind() == api.OperationRecover
 	}
@@ -99,15 +95,21 @@ func orphanWarnings(v state.View, changed []*api.Volume) (warnings []string) {
 	for _, orphan := range filter(v.VolumesOf(changed[0].Stack()), state.IsOrphaned) {
 		isChanged := slices.ContainsFunc(changed, func(row *api.Volume) bool { return row.Id == orphan.Id })
 		if !isChanged && !isBeingPurged(orphan) && v.HistoryIn(orphan.Id) == nil {
-			warnings = append(warnings, fmt.Sprintf("volume %q was recovered separately and keeps its data, which "+
-				"may not match: `%s` reverses that too", orphan.Id, UndeleteCommand(v, orphan)))
+			orphans = append(orphans, orphan)
 		}
 	}
-	return warnings
+	return orphans
 }
 
-// unfitWarnings says which services can't run where an undelete puts their data.
-func unfitWarnings(v state.View, changed []*api.Volume) (warnings []string) {
+// Misfit is a service that can't run on the node of a row, whatever the state of that node.
+type Misfit struct {
+	Service string // its id
+	Row     *api.Volume
+	Why     error
+}
+
+// Misfits returns the services that can't run where an undelete puts their data.
+func Misfits(v state.View, changed []*api.Volume) (all []Misfit) {
 	isNamed := map[string]bool{} // a service's volumes move together, so one warning covers them
 	for _, row := range filter(changed, isLive) {
 		if v.Node(row.NodeId) == nil {
@@ -121,11 +123,9 @@ func unfitWarnings(v state.View, changed []*api.Volume) (warnings []string) {
 			}
 			if err := checkFit(v, svc, row); err != nil {
 				isNamed[id] = true
-				warnings = append(warnings, fmt.Sprintf("service %q can't run on node %q, because %v: it will wait "+
-					"until you change that, or move the data with `orch volume move %s --node %[2]s`",
-					id, row.NodeName, err, row.Id))
+				all = append(all, Misfit{Service: id, Row: row, Why: err})
 			}
 		}
 	}
-	return warnings
+	return all
 }

@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // The pause of a stack around a replay; see state.Pause. Package reconcile stops and holds the tasks.
@@ -25,7 +26,7 @@ func planPause(v state.View, op *api.VolumeOperation, g group, contents []Conten
 	op.Pauses = v.ServicesToPause(databases)
 	for _, t := range tasksOf(v, op.Pauses, state.Runs) {
 		node := v.Node(t.NodeId)
-		closed := whyClosed(node)
+		closed := volume.WhyClosed(node)
 		isTiedToClosedNode := closed != "" && len(v.TaskData(t)) > 0
 		if isTiedToClosedNode && g.users[t.SlotId] == nil { // only the operation's own slots may start there
 			return cannot("restore", databases[0].Id, fmt.Errorf("%s has to stop, and couldn't start again on the "+
@@ -33,17 +34,6 @@ func planPause(v state.View, op *api.VolumeOperation, g group, contents []Conten
 		}
 	}
 	return nil
-}
-
-// whyClosed returns "drained" or "paused" for a node that takes no new tasks, and otherwise "". n may be nil.
-func whyClosed(n *api.Node) string {
-	if n.GetAvailability() == api.NodeDrain {
-		return "drained"
-	}
-	if n.GetAvailability() == api.NodePause {
-		return "paused"
-	}
-	return ""
 }
 
 // tasksOf returns the tasks of some services that match.

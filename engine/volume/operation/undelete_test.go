@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -125,7 +126,7 @@ func TestUndeleteOfAStackReversesAllRecoveriesFromANode(t *testing.T) {
 		c.setNode(&api.SetNode{Id: "n1", Status: api.NodeUp})
 		plan, err := volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop"}, "ann", c.Now)
 		c.must(err)
-		warning := volume.UndeleteWarning(c.view(), plan.Put)
+		warning := advice.On(c.view(), c.Now).UndeleteWarning(plan)
 		if strings.Contains(warning, "`orch volume undelete shop/data-1 --node n1`") != (gap > time.Hour) {
 			t.Errorf("after %s, the warning is %q", gap, warning)
 		}
@@ -204,7 +205,7 @@ func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
 		c.until("")
 		plan, err := volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop"}, "ann", c.Now)
 		c.must(err)
-		warning := volume.UndeleteWarning(c.view(), plan.Put)
+		warning := advice.On(c.view(), c.Now).UndeleteWarning(plan)
 		require.Contains(t, warning, "`orch exec shop/db-archive pitr dismiss`")
 		require.Equal(t, instances == 3, strings.Contains(warning, "`orch volume restore shop --at TIME`"), warning)
 		require.Contains(t, warning, "since its data was last replaced goes to the trash")
@@ -213,7 +214,7 @@ func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
 		c.must(c.undelete("shop"))
 		plan, err = volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop/data-1"}, "ann", c.Now)
 		c.must(err)
-		require.Contains(t, volume.UndeleteWarning(c.view(), plan.Put), "applies a restore again")
+		require.Contains(t, advice.On(c.view(), c.Now).UndeleteWarning(plan), "applies a restore again")
 	}
 }
 
