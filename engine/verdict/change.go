@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
@@ -117,7 +116,7 @@ func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
 		}
 		return newChange(api.ChangeAwaitingOperator, waits)
 	}
-	if why := s.obstacleOfOp(op); why.cause != nil {
+	if why := s.obstacleOfOp(r, op); why.cause != nil {
 		return newChange(api.ChangeBlocked, fact{why.cause, later(why.since, r.CreatedAt)})
 	}
 	if r.Phase == api.PhaseRollback || rollout.IsRevert(r) {
@@ -134,32 +133,46 @@ func openOp(r *api.Rollout) *api.Op {
 	return nil
 }
 
-// obstacleOfOp returns the fault that keeps an op, which may be nil, from ending, or the zero value. Faults of the old
-// version don't count, since the rollout may be their repair.
-func (s service) obstacleOfOp(op *api.Op) fact {
+// obstacleOfOp returns the fault that keeps the open op of a rollout, which may be nil, from ending, or the zero value.
+// Faults of the old version don't count, since the rollout may be their repair.
+//
+// The switch has no default, so that TestValuesAreNamed asks for the case of a new op.
+func (s service) obstacleOfOp(r *api.Rollout, op *api.Op) fact {
 	switch op.GetKind() {
 	case api.OpWaitHealthy:
-		for _, slot := range rollout.AwaitedSlots(s.view, s.row, op) {
-			tasks := s.view.TasksIn(slot)
-			if why := s.faultOf(awaitedTask(tasks), tasks); why.cause != nil {
-				return why
-			}
-			// The slot gets no task while the stuck replacements of others use up max_surge.
-			if len(tasks) == 0 {
-				return s.obstacle(status.LeftOutOfRelease(s.view, s.row))
-			}
-			if slices.ContainsFunc(tasks, isKeptForAvailability) && hasFault(s.status.Health) {
-				return fact{s.status.Health.Cause, s.status.Health.Since}
-			}
-		}
-		return fact{}
+		return s.obstacleOfAwaitedSlots(op)
 	case api.OpSurge:
 		return s.obstacleOfSurge()
 	case api.OpRun:
 		return s.obstacleOfJob(op.Text)
-	default: // the others end by time or by a result
-		return fact{}
+	case api.OpSnapshot:
+		return s.obstacleOfSnapshots(r)
+	case api.OpBegin:
+		return fact{} // it only waits for the leader to create and remove slots
+	case api.OpPause, api.OpCheck, api.OpAnalyze, api.OpWatch, api.OpWaitSignal:
+		return fact{} // they end by time, by a result or by a signal, whatever the tasks do
+	case api.OpReplace, api.OpAdopt, api.OpDrop, api.OpTraffic, api.OpEvent, api.OpHolders, api.OpSucceed, api.OpFail:
+		return fact{} // they end in the entry that begins them
 	}
+	return fact{}
+}
+
+// obstacleOfAwaitedSlots returns the fault that keeps the slots of an op from becoming healthy, or the zero value.
+func (s service) obstacleOfAwaitedSlots(op *api.Op) fact {
+	for _, slot := range rollout.AwaitedSlots(s.view, s.row, op) {
+		tasks := s.view.TasksIn(slot)
+		if why := s.faultOf(awaitedTask(tasks), tasks); why.cause != nil {
+			return why
+		}
+		// The slot gets no task while the stuck replacements of others use up max_surge.
+		if len(tasks) == 0 {
+			return s.obstacle(status.LeftOutOfRelease(s.view, s.row))
+		}
+		if slices.ContainsFunc(tasks, isKeptForAvailability) && hasFault(s.status.Health) {
+			return fact{s.status.Health.Cause, s.status.Health.Since}
+		}
+	}
+	return fact{}
 }
 
 // obstacleOfSurge returns the fault that keeps the tasks of an earlier surge in the slots that a new one needs, or the
@@ -240,65 +253,12 @@ func (s service) unlessBlocked(progress fact) *api.ChangeVerdict {
 		why = s.blameWait(s.status.Reason, nil)
 	}
 	if why.cause == nil {
+		why = s.obstacleOfHeldJob()
+	}
+	if why.cause == nil {
 		return newChange(api.ChangeProgressing, progress)
 	}
 	return newChange(api.ChangeBlocked, fact{why.cause, later(why.since, progress.since)})
-}
-
-// openOperation returns the change of a service whose data is being moved or replaced, or that pauses for
-// that. Otherwise it returns nil.
-func (s service) openOperation() *api.ChangeVerdict {
-	isOwn := func(slot string) bool { return strings.HasPrefix(slot, s.row.Id+".") }
-	for _, row := range s.view.BusyVolumes() {
-		if slices.ContainsFunc(row.Operation.Slots, isOwn) || slices.Contains(row.Operation.Pauses, s.row.Id) {
-			return s.changeOfOperation(row)
-		}
-	}
-	return nil
-}
-
-// changeOfOperation returns how the operation on a volume is going. A fault of the tasks only blocks it while it waits
-// for them, because the operation may be their repair.
-func (s service) changeOfOperation(row *api.Volume) *api.ChangeVerdict {
-	op := row.Operation
-	health := s.status.Health
-	cause := s.operationCause(row, s.tasksAffectedBy(op))
-	switch {
-	case hasFault(health) && op.Step == api.VolumeStart:
-		return newChange(api.ChangeBlocked, fact{health.Cause, later(op.StepAt, health.Since)})
-	case hasFault(health) && op.Wait != nil: // it stops no task while other replicas are missing
-		cause.Text += ": " + phrase.Reason(op.Wait)
-		return newChange(api.ChangeBlocked, fact{cause, later(op.Wait.Since, health.Since)})
-	}
-	// A restore of the stack also waits for the services that it has paused, and one of those may be unable to start.
-	if op.Step == api.VolumeStart && op.Wait != nil {
-		if other, otherHealth := s.findService(s.pausedBy(op), hasFault); other != nil {
-			cause.Text += ": " + phrase.Reason(op.Wait)
-			return newChange(api.ChangeBlocked, fact{cause, later(op.Wait.Since, otherHealth.Since)})
-		}
-	}
-	return newChange(api.ChangeProgressing, fact{cause, op.StartedAt})
-}
-
-// pausedBy returns the other services that an operation pauses.
-func (s service) pausedBy(op *api.VolumeOperation) (all []*api.Service) {
-	for _, id := range op.Pauses {
-		if other := s.view.Service(id); other != nil && id != s.row.Id {
-			all = append(all, other)
-		}
-	}
-	return all
-}
-
-// tasksAffectedBy returns the tasks of the slots that an operation stops, and of the services that it pauses.
-func (s service) tasksAffectedBy(op *api.VolumeOperation) (all []*api.Task) {
-	for _, id := range op.Pauses {
-		all = append(all, s.view.TasksOf(id)...)
-	}
-	for _, slot := range op.Slots {
-		all = append(all, s.view.TasksIn(slot)...)
-	}
-	return all
 }
 
 // failure returns the change of a service that has failed in the stack's newest release, or nil. After a later release,

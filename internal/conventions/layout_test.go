@@ -110,7 +110,8 @@ var may = map[string][]string{
 	"engine/verdict": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/status", "engine/control/reconcile",
 		"engine/control/rollout",
-		"engine/control", // whether a sleeping service could wake
+		"engine/control",               // whether a sleeping service could wake
+		"engine/volume/volumesnapshot", // which snapshots a rollout waits for
 	},
 	"engine/control/status": {
 		"engine/advice",

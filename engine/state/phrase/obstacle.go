@@ -8,7 +8,7 @@ type Obstacle struct {
 	Node  string // name of the node that is at fault, if the wait names it
 }
 
-// ObstacleOf returns the obstacle that the wait of a task reports. wait may be nil.
+// ObstacleOf returns the obstacle that the wait of a task or of an operation on volumes reports. wait may be nil.
 func ObstacleOf(wait *api.Phrase) Obstacle {
 	if wait == nil {
 		return Obstacle{} // most tasks wait for nothing, and each case below allocates its phrases
@@ -20,6 +20,8 @@ func ObstacleOf(wait *api.Phrase) Obstacle {
 		return Obstacle{api.CauseNodeDown, argument(wait, 1)}
 	case OnNode("", "").Code, UnobservedWithData("", "", "").Code, UnobservedSingle("", "", "").Code:
 		return Obstacle{api.CauseNodeFaulty, argument(wait, 0)}
+	case WouldStayDown("", "", "").Code:
+		return Obstacle{api.CauseNodeFaulty, argument(wait, 1)}
 	case NodeRefuses("", nil).Code, PinnedNodeRefuses("", nil, nil).Code:
 		return Obstacle{causeOfMisfit(lastPart(wait)), argument(wait, 0)}
 	case noNodeFits:
@@ -32,7 +34,8 @@ func ObstacleOf(wait *api.Phrase) Obstacle {
 		return Obstacle{Cause: api.CauseDependency}
 	case TurnSkipped(0, nil).Code, TurnMissed(0, "").Code:
 		return Obstacle{Cause: api.CauseRelease}
-	case BackedUp("", nil).Code, Recoverable("", nil).Code, AfterFailure("", nil).Code, MoreInLogs("", nil).Code:
+	case BackedUp("", nil).Code, Recoverable("", nil).Code, AfterFailure("", nil).Code, MoreInLogs("", nil).Code,
+		ForcedMove("", "", nil).Code:
 		return ObstacleOf(lastPart(wait)) // these only add to another wait
 	case AwaitsVolumeOperation("").Code:
 		return Obstacle{} // unlike the other waits for data, it needs no operator
@@ -41,6 +44,17 @@ func ObstacleOf(wait *api.Phrase) Obstacle {
 		return Obstacle{Cause: api.CauseData}
 	}
 	return Obstacle{}
+}
+
+// AwaitedJobTask returns the id of the job's task that the wait of an operation names, or "". wait may be nil.
+func AwaitedJobTask(wait *api.Phrase) string {
+	if wait.GetCode() == WithAdvice(nil, nil).Code && len(wait.Parts) > 0 {
+		wait = wait.Parts[0]
+	}
+	if wait.GetCode() != AwaitsJob("").Code {
+		return ""
+	}
+	return argument(wait, 0)
 }
 
 // obstacleAmongNodes returns the obstacle of a task that fits on no node. A node that is out of service is the likely

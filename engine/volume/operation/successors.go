@@ -110,9 +110,13 @@ func (r *runner) cannotBePrepared(successor *api.Task) bool {
 
 // whyNotRunning returns what is known about why a task doesn't run.
 func whyNotRunning(t *api.Task) *api.Phrase {
+	message := phrase.Of(t.Status.GetMessage(), t.Status.GetMessagePhrase())
+	if t.Status.GetHostFaultSince() != nil && message != nil {
+		return message // the wait of a successor that was already prepared only names the operation
+	}
 	return firstReason(
 		phrase.ReasonOf(t.Wait),
-		phrase.Of(t.Status.GetMessage(), t.Status.GetMessagePhrase()),
+		message,
 		phrase.Of(t.StopReason, t.StopReasonPhrase),
 	)
 }

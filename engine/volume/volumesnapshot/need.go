@@ -167,15 +167,23 @@ func Failure(v state.View, r *api.Rollout) *api.Phrase {
 
 // Pending returns what the open op of a rollout that takes snapshots waits for, or nil if it is done.
 func Pending(v state.View, r *api.Rollout) *api.Phrase {
+	if rows := PendingRows(v, r); len(rows) > 0 {
+		return phrase.AwaitsSnapshot(rows[0].Id)
+	}
+	return nil
+}
+
+// PendingRows returns the live rows whose snapshots a rollout, which may be nil, is waiting for.
+func PendingRows(v state.View, r *api.Rollout) (rows []*api.Volume) {
 	n := needOf(v, r)
 	for _, row := range n.rows {
 		snap := snapshotOf(v, r, row)
 		isDone := isComplete(snap) || (n.stopsFirst && lacksOnlyLastPass(v, r, snap))
 		if !isDone {
-			return phrase.AwaitsSnapshot(row.Id)
+			rows = append(rows, row)
 		}
 	}
-	return nil
+	return rows
 }
 
 // lacksOnlyLastPass reports whether a snapshot, which may be nil, is ready for a rollout to stop its old task.
