@@ -20,6 +20,7 @@ import (
 	"orch/engine/monitor/metrics"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/store"
 )
 
 // localServices returns the handler that serves requests on this engine, except for the sessions of agents. It has no
@@ -46,7 +47,7 @@ func (e *Engine) localServices(operators *clusterapi.Server) http.Handler {
 // operatorsAPI returns the server of the operators' API.
 func (e *Engine) operatorsAPI(exporter *metrics.Exporter) *clusterapi.Server {
 	// Handlers get the store and the nodes only behind the gate, so that they change nothing without an audit entry.
-	gate := &audit.Gate{Store: e.store, Nodes: e.dispatcher}
+	gate := &audit.Gate{Store: store.Requests{Store: e.store}, Nodes: e.dispatcher}
 	notifier := e.newNotifier()
 	notify := func(ctx context.Context, hook *api.Webhook, event *api.Event) error {
 		if err := gate.Record(ctx); err != nil { // a webhook may run a job
