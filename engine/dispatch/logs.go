@@ -50,6 +50,13 @@ type logPart struct {
 // is too old to know what that is.
 const confirmTimeout = 5 * time.Second
 
+// These limit how long nodes may send nothing of logs that aren't followed, as when their Docker or their disk hangs.
+const (
+	logSilenceTimeout = time.Minute
+	// searchSilenceTimeout applies with a filter or a start time, as a node may then read much without finding a line.
+	searchSilenceTimeout = 10 * time.Minute
+)
+
 // Logs requests the logs of tasks, given by node, or the nodes' access logs, and passes them to emit until all nodes
 // have sent their last line, ctx ends, or emit fails. For a node that isn't connected or doesn't answer, it emits a
 // batch with an error.
@@ -120,6 +127,9 @@ func (r *logRelay) watch(ctx context.Context, node string, closed <-chan struct{
 func (r *logRelay) run(ctx context.Context, lines <-chan logPart) error {
 	confirmation := time.NewTimer(confirmTimeout)
 	defer confirmation.Stop()
+	if len(r.unconfirmed) == 0 {
+		confirmation.Stop() // it would only prolong the silence that is allowed
+	}
 	for len(r.waiting) > 0 {
 		select {
 		case <-ctx.Done():
@@ -134,6 +144,12 @@ func (r *logRelay) run(ctx context.Context, lines <-chan logPart) error {
 					return err
 				}
 			}
+		case <-r.silence():
+			for node := range r.waiting {
+				if err := r.giveUp(node, "doesn't answer: its logs may be incomplete"); err != nil {
+					return err
+				}
+			}
 		case p := <-lines:
 			if err := r.pass(p.node, p.batch); err != nil {
 				return err
@@ -141,6 +157,17 @@ func (r *logRelay) run(ctx context.Context, lines <-chan logPart) error {
 		}
 	}
 	return nil
+}
+
+// silence returns a channel that signals when the nodes, from now on, have been silent for too long.
+func (r *logRelay) silence() <-chan time.Time {
+	if r.request.Follow {
+		return nil // a task may write nothing for hours
+	}
+	if r.request.Filter != nil || r.request.Since != nil {
+		return time.After(searchSilenceTimeout)
+	}
+	return time.After(logSilenceTimeout)
 }
 
 // pass emits a node's batch. Older agents ignore the fields of a request that they don't know, which shows here. A

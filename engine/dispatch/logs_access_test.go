@@ -1,10 +1,13 @@
 package dispatch
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
 	"orch/engine/state"
@@ -69,4 +72,38 @@ func TestAccessLogs(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	})
+}
+
+func TestLogsThatAreNotFollowedGiveUpOnASilentNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		request *api.LogRequest
+		after   time.Duration // 0: never
+	}{
+		"tail":     {&api.LogRequest{Tail: 10}, logSilenceTimeout},
+		"search":   {&api.LogRequest{Filter: &api.LogFilter{}}, searchSilenceTimeout},
+		"followed": {&api.LogRequest{Follow: true}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				hanging := &session{node: "n1", closed: make(chan struct{})}
+				d := &Dispatcher{Store: nothing{state: state.New()}, sessions: map[string]*session{"n1": hanging}}
+				ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
+				defer cancel()
+				start := time.Now()
+				var problems []string
+				err := d.Logs(ctx, map[string][]string{"n1": {"s/web.1#1"}}, c.request, func(b *api.LogBatch) error {
+					problems = append(problems, b.Error)
+					return nil
+				})
+				if c.after == 0 {
+					require.ErrorIs(t, err, context.DeadlineExceeded)
+					require.Empty(t, problems)
+					return
+				}
+				require.NoError(t, err)
+				require.Equal(t, []string{"node n1 doesn't answer: its logs may be incomplete"}, problems)
+				require.Equal(t, c.after, time.Since(start))
+			})
+		})
+	}
 }

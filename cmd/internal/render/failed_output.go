@@ -2,9 +2,11 @@ package render
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
@@ -16,6 +18,9 @@ const (
 	failedTasks = 10 // whose output is printed
 	failedLines = 20 // of each
 )
+
+// lastOutputTimeout limits the wait for a task's last lines. What made the task fail may also make its node hang.
+const lastOutputTimeout = 15 * time.Second
 
 // PrintFailedOutput prints the last lines of each failed task of a stack. They are lost once the cluster has ended.
 func PrintFailedOutput(ctx context.Context, out io.Writer, cluster clients.Cluster, stack string) {
@@ -39,9 +44,15 @@ func PrintFailedOutput(ctx context.Context, out io.Writer, cluster clients.Clust
 // PrintLastOutput prints the last lines of a task.
 func PrintLastOutput(ctx context.Context, out io.Writer, cluster clients.Cluster, t *api.Task) {
 	fmt.Fprintf(out, "\nLast output of %s:\n", t.Id)
+	ctx, cancel := context.WithTimeout(ctx, lastOutputTimeout)
+	defer cancel()
 	request := &api.LogsRequest{Task: t.Id, Tail: failedLines}
-	if err := (&LogOptions{noPrefix: true}).copy(ctx, cluster, request, out, out); err != nil {
+	err := (&LogOptions{noPrefix: true}).copy(ctx, cluster, request, out, out)
+	switch {
+	case err != nil:
 		fmt.Fprintln(out, "orch: "+clients.Explain(err))
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		fmt.Fprintf(out, "orch: the output didn't arrive within %s\n", lastOutputTimeout)
 	}
 }
 

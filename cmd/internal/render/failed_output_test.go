@@ -1,11 +1,16 @@
 package render
 
 import (
+	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/cmd/internal/clients"
 	"orch/engine/api"
 )
 
@@ -36,4 +41,22 @@ func TestTheOutputOfACrashPrecedesThatOfItsFirstRetry(t *testing.T) {
 
 	retry.Status.Ready = true
 	require.Empty(t, failedAttempts([]*api.Task{retry, crashed}))
+}
+
+// hangingLogs is a cluster whose logs never arrive.
+type hangingLogs struct{ clients.Cluster }
+
+func (hangingLogs) Logs(
+	ctx context.Context, _ *connect.Request[api.LogsRequest],
+) (*connect.ServerStreamForClient[api.LogBatch], error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestTheLastOutputOfAHangingNodeIsLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		PrintLastOutput(t.Context(), &out, hangingLogs{}, &api.Task{Id: "s/web.1#1"})
+		require.Equal(t, "\nLast output of s/web.1#1:\norch: the output didn't arrive within 15s\n", out.String())
+	})
 }
