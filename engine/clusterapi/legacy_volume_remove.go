@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -39,6 +40,9 @@ func (s *Server) removeListedCopies(
 	return out, nil
 }
 
+// deleteTimeout is how long a node may take to delete its copy of a volume, which may have millions of files.
+const deleteTimeout = time.Hour
+
 // deleteAtOnce has nodes delete their copies of a volume. No command is proposed for that, so it checks the caller's
 // grants and stores the audit entry itself.
 func (s *Server) deleteAtOnce(ctx context.Context, v state.View, volumeID string, nodeNames []string) error {
@@ -51,7 +55,10 @@ func (s *Server) deleteAtOnce(ctx context.Context, v state.View, volumeID string
 			return err
 		}
 		query := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Remove: volumeID}}}
-		if _, err := s.Nodes.Ask(ctx, v.NodeNamed(name).GetId(), query); err != nil {
+		deleting, cancel := context.WithTimeout(ctx, deleteTimeout)
+		_, err := s.Nodes.Ask(deleting, v.NodeNamed(name).GetId(), query)
+		cancel()
+		if err != nil {
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 	}

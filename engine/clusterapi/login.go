@@ -47,7 +47,7 @@ func (s *Server) loginByProvider(
 		return nil, blocked(
 			"login is not enabled for this cluster: an admin can enable it with `orch cluster login set`")
 	}
-	user, err := login.Verify(ctx, settings, r, key)
+	user, err := login.Verify(login.WithTimeouts(ctx), settings, r, key)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -48,6 +49,7 @@ func (s *Service) FetchLayer(
 	ctx context.Context, r *connect.Request[api.FetchLayerRequest], stream *connect.ServerStream[api.LayerChunk],
 ) error {
 	id := r.Msg.DiffId
+	send := func(frame []byte) error { return stream.Send(&api.LayerChunk{Frame: frame}) }
 	if v, node := s.View(), ca.From(ctx).ID; !isEngine(v, node) {
 		if findLayer(imagesFor(v, node), id) == nil {
 			return s.refuse(connect.CodePermissionDenied,
@@ -56,16 +58,26 @@ func (s *Service) FetchLayer(
 		if err := s.takeTurn(ctx); err != nil {
 			return s.withCode(err)
 		}
-		defer func() { <-s.turns }()
+		endTurn := sync.OnceFunc(func() { <-s.turns })
+		defer endTurn()
+		send = yieldIfBlocked(send, endTurn)
 	}
-	err := s.Files.Read(id, r.Msg.Offset, func(frame []byte) error {
-		return stream.Send(&api.LayerChunk{Frame: frame})
-	})
+	err := s.Files.Read(id, r.Msg.Offset, send)
 	if errors.Is(err, layerfile.ErrMissing) || errors.Is(err, layerfile.ErrDamaged) {
 		s.noteUnreadable(err)
 		s.Wake() // the keeper fetches it from another engine
 	}
 	return s.withCode(err)
+}
+
+// yieldIfBlocked returns a send that ends its turn if a frame waits for chunkTimeout. A worker whose Docker hangs stops
+// reading, and must not keep healthy ones from their images.
+func yieldIfBlocked(send func(frame []byte) error, endTurn func()) func(frame []byte) error {
+	return func(frame []byte) error {
+		blocked := time.AfterFunc(chunkTimeout, endTurn)
+		defer blocked.Stop()
+		return send(frame)
+	}
 }
 
 // takeTurn waits until fewer than maxFetches layers are being sent. The caller ends its turn by receiving from s.turns.

@@ -2,9 +2,13 @@ package image
 
 import (
 	"bytes"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
 )
@@ -87,4 +91,21 @@ func TestAWorkerGetsTheImageWithWhichItLoadsADump(t *testing.T) {
 	c.wantCode(err, connect.CodePermissionDenied)
 	_, err = c.fetch(c.a, "w2", dbLayer.id())
 	c.wantCode(err, connect.CodePermissionDenied)
+}
+
+func TestAWorkerThatStopsReadingLosesItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hasTurn atomic.Bool
+		hasTurn.Store(true)
+		sendWithin := func(delay time.Duration) {
+			slowSend := func([]byte) error { <-time.After(delay); return nil }
+			require.NoError(t, yieldIfBlocked(slowSend, func() { hasTurn.Store(false) })(nil))
+		}
+		for range 5 {
+			sendWithin(chunkTimeout / 2)
+		}
+		require.True(t, hasTurn.Load())
+		sendWithin(2 * chunkTimeout)
+		require.False(t, hasTurn.Load())
+	})
 }

@@ -45,7 +45,10 @@ type s3Response struct {
 }
 
 func newS3Client(ctx context.Context, l Location, a Access) *s3Client {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
+		TLSHandshakeTimeout: time.Minute, // net/http goes on with a handshake after its request has ended
+	}
 	if len(a.CA) > 0 {
 		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(a.CA)

@@ -51,7 +51,7 @@ var errorWriter = connect.NewErrorWriter()
 // ServeHTTP serves the request on this engine if it leads, or forwards it to the leader. While there is
 // no leader, it answers requests that may be stale from this engine's state.
 func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if err := limitBody(r); err != nil {
+	if err := limitBody(w, r); err != nil {
 		_ = errorWriter.Write(w, r, err)
 		return
 	}

@@ -37,7 +37,7 @@ func (p *Repeater) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var body []byte
-	err := limitBody(r)
+	err := limitBody(w, r)
 	if err == nil {
 		body, err = io.ReadAll(r.Body)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -34,8 +35,16 @@ func LimitMessages() connect.HandlerOption {
 	})
 }
 
-// limitBody makes the body of r fail once it exceeds its limit, and returns an error if its header says that it will.
-func limitBody(r *http.Request) error {
+// unverifiedBodyTimeout is how long a caller without a valid certificate may take to send a body, which is read before
+// its access is checked.
+const unverifiedBodyTimeout = time.Minute
+
+// limitBody makes the body of r fail once it exceeds its limits, and returns an error if its header says that it will.
+func limitBody(w http.ResponseWriter, r *http.Request) error {
+	if !ca.From(r.Context()).Verified {
+		// This only fails for a closed connection, or a body that is in memory already.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(unverifiedBodyTimeout))
+	}
 	limit := requestLimit(r.URL.Path)
 	if ca.From(r.Context()).Role == "" { // without a certificate, nobody may send a bundle
 		limit = defaultLimit

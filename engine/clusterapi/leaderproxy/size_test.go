@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,4 +47,27 @@ func TestLargeRequests(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, z.Close())
 	post(true, admin, put, &packed, func(r *http.Request) { r.Header.Set("Content-Encoding", "gzip") })
+}
+
+// deadlineRecorder is a response that notes whether reading its request has a deadline.
+type deadlineRecorder struct {
+	*httptest.ResponseRecorder
+	hasDeadline bool
+}
+
+func (r *deadlineRecorder) SetReadDeadline(time.Time) error {
+	r.hasDeadline = true
+	return nil
+}
+
+func TestOnlyUnverifiedCallersHaveATimeLimitForTheirBody(t *testing.T) {
+	f := &leaderproxy.Forwarder{Leads: func() bool { return true }, Local: http.NotFoundHandler()}
+	for _, caller := range []ca.Identity{{}, {Role: ca.Operator}, {Role: ca.Operator, Verified: true}} {
+		w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+		const method = apiconnect.ClusterServiceLoginProcedure
+		f.ServeHTTP(w, httptest.NewRequestWithContext(ca.With(t.Context(), caller), http.MethodPost, method, nil))
+		if w.hasDeadline == caller.Verified {
+			t.Errorf("%+v has a deadline: %v", caller, w.hasDeadline)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"syscall"
+	"time"
 
 	"orch/engine/api"
 )
@@ -19,7 +20,8 @@ import (
 // maxBody limits how much of a response is read, in bytes.
 const maxBody = 1 << 20
 
-var directTransport = &http.Transport{DisableKeepAlives: true, Proxy: nil}
+// directTransport needs a timeout of its own, because net/http goes on with a handshake after its request has ended.
+var directTransport = &http.Transport{DisableKeepAlives: true, Proxy: nil, TLSHandshakeTimeout: time.Minute}
 
 // httpResponse is a response whose body has not been read yet.
 type httpResponse struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -12,8 +13,15 @@ import (
 	"orch/engine/api"
 )
 
-// userinfoTimeout is well below the time that `orch login` waits, so that the operator gets to see the reason.
-const userinfoTimeout = 10 * time.Second
+// providerTimeout limits a request to the provider. It is well below the time that `orch login` waits, so that the
+// operator gets to see the reason.
+const providerTimeout = 10 * time.Second
+
+// WithTimeouts returns a context in which each request to the provider has a time limit. A deadline wouldn't do that,
+// because the library fetches the provider's keys in the background.
+func WithTimeouts(ctx context.Context) context.Context {
+	return oidc.ClientContext(ctx, &http.Client{Timeout: providerTimeout})
+}
 
 // Discover reads the configuration of a provider.
 func Discover(ctx context.Context, issuer string) (*oidc.Provider, error) {
@@ -67,7 +75,7 @@ func userinfo(ctx context.Context, provider *oidc.Provider, t *oidc.IDToken, acc
 	if t.AccessTokenHash != "" && t.VerifyAccessToken(accessToken) != nil {
 		return nil, errors.New("the access token was not issued with the ID token")
 	}
-	ctx, cancel := context.WithTimeout(ctx, userinfoTimeout)
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
 	info, err := provider.UserInfo(ctx, oauth2.StaticTokenSource(&oauth2.Token{AccessToken: accessToken}))
 	if err != nil {
