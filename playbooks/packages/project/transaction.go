@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"orch/internal/atomicfile"
 )
@@ -35,7 +36,7 @@ func newTransaction(dir string) (*transaction, error) {
 		return nil, err
 	}
 	t := &transaction{dir: dir, lock: lock}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+	if err := awaitLock(lock); err != nil {
 		lock.Close()
 		return nil, fmt.Errorf("cannot lock %s: %w", dir, err)
 	}
@@ -53,6 +54,26 @@ func newTransaction(dir string) (*transaction, error) {
 		return nil, err
 	}
 	return t, nil
+}
+
+// lockTimeout is how long a transaction waits for another one, whose command may have been suspended.
+const lockTimeout = time.Minute
+
+// awaitLock takes the exclusive lock of a file.
+func awaitLock(f *os.File) error {
+	timeout := time.After(lockTimeout)
+	retry := time.Tick(20 * time.Millisecond) // flock can't wait for a limited time
+	for {
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return err
+		}
+		select {
+		case <-retry:
+		case <-timeout:
+			return errors.New("another `orch mod` command is changing it: let that one finish, or end it")
+		}
+	}
 }
 
 // end removes what is left over and lets others proceed.
