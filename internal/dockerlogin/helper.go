@@ -45,7 +45,7 @@ func runHelper(ctx context.Context, helper, key string) (Credential, error) {
 	cmd.Stdin, cmd.WaitDelay = strings.NewReader(key), time.Second
 	cmd.Env = append(os.Environ(), "HOME="+HomeDir()) // helpers keep their own files there
 	out, errs, err := sizelimit.Text.Output(cmd)
-	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+	if err != nil {
 		output := strings.TrimSpace(string(out) + string(errs))
 		switch {
 		case errors.Is(err, exec.ErrNotFound):

@@ -4,10 +4,13 @@ package sizelimit
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"time"
 
 	"orch/internal/bytesize"
 	"orch/internal/textfile"
@@ -104,9 +107,14 @@ func (l Limit) ReadText(path string) ([]byte, error) {
 // stderrTail is how many bytes Output keeps of the end of a program's standard error.
 const stderrTail = 16 << 10
 
+// pipeTimeout is how long Output still reads after a program has ended. A process that it has left behind, such as a
+// key agent, may keep its pipes open for good.
+const pipeTimeout = 5 * time.Second
+
 // Output runs cmd and returns its standard output, and the end of its standard error. If the output exceeds the limit,
 // the program is killed and the error is an *Error.
 func (l Limit) Output(cmd *exec.Cmd) (stdout, stderr []byte, err error) {
+	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, pipeTimeout)
 	var out bytes.Buffer
 	var excess error
 	cmd.Stdout = writerFunc(func(b []byte) (int, error) {
@@ -124,6 +132,9 @@ func (l Limit) Output(cmd *exec.Cmd) (stdout, stderr []byte, err error) {
 	})
 	if err = cmd.Run(); excess != nil {
 		return nil, nil, excess
+	}
+	if errors.Is(err, exec.ErrWaitDelay) {
+		err = nil // the program itself has succeeded
 	}
 	return out.Bytes(), stderr, err
 }

@@ -64,3 +64,17 @@ func TestOutput(t *testing.T) {
 	_, _, err = run("trap '' PIPE; while :; do echo endless; done")
 	require.EqualError(t, err, "its output is larger than the limit of 1 KiB: shorten it")
 }
+
+func TestOutputDoesNotWaitForAProcessThatIsLeftBehind(t *testing.T) {
+	t.Parallel()
+	input, keepAlive, err := os.Pipe()
+	require.NoError(t, err)
+	defer input.Close()
+	defer keepAlive.Close() // it ends cat, which has inherited the program's output
+
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "echo value; cat <&3 &")
+	cmd.ExtraFiles = []*os.File{input}
+	out, _, err := kib.Output(cmd)
+	require.NoError(t, err)
+	require.Equal(t, "value\n", string(out))
+}

@@ -12,11 +12,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"orch/cmd/internal/sshexec"
 	"orch/engine/api"
 	"orch/internal/shellwords"
 	"orch/internal/sizelimit"
+	"orch/internal/span"
 	"orch/internal/textfile"
 )
 
@@ -153,13 +155,21 @@ func (r *reader) content(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, stderr, err := sizelimit.Text.Output(exec.CommandContext(r.ctx, path))
+	ctx, cancel := context.WithTimeout(r.ctx, inventoryTimeout)
+	defer cancel()
+	out, stderr, err := sizelimit.Text.Output(exec.CommandContext(ctx, path))
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("it didn't finish within %s", span.Format(inventoryTimeout))
+	}
 	if err != nil {
 		text := strings.TrimSpace(string(stderr))
 		return nil, fmt.Errorf("%s ran and failed: %w%s", path, err, colon(text[strings.LastIndexByte(text, '\n')+1:]))
 	}
 	return out, nil
 }
+
+// inventoryTimeout is how long the program that prints an inventory may run.
+const inventoryTimeout = 10 * time.Minute
 
 // isProgram reports whether a file starts like a script or a Linux binary.
 func isProgram(path string) bool {

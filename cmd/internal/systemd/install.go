@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"orch/engine/membership/datadir"
 	"orch/internal/atomicfile"
@@ -134,8 +136,14 @@ func Start(ctx context.Context) error { return systemctl(ctx, "start", Name) }
 // Stop stops the unit until Start or the next boot. Tasks keep running.
 func Stop(ctx context.Context) error { return systemctl(ctx, "stop", Name) }
 
+// systemctlTimeout limits the wait for a job that stays queued in systemd. It is well above the unit's TimeoutStopSec.
+const systemctlTimeout = 10 * time.Minute
+
 func systemctl(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
+	defer cancel()
 	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		err = cmp.Or(ctx.Err(), err) // otherwise it would only say that systemctl was killed
 		return fmt.Errorf("`systemctl %s` failed (%w): %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
 	}
 	return nil

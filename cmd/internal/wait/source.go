@@ -36,6 +36,21 @@ func Poll[T any](interval time.Duration, observe func(context.Context) T) Source
 	}
 }
 
+// PollCluster is Poll for a wait that may have no timeout. It passes on no failed request, and gives up as Stream does.
+func PollCluster[T any](interval time.Duration, observe func(context.Context) (T, error)) Source[T] {
+	return reconnecting(func(ctx context.Context, emit func(T) bool) error {
+		for {
+			observed, err := observe(ctx)
+			if err != nil {
+				return err
+			}
+			if !emit(observed) || !wake.Sleep(ctx, interval) {
+				return ctx.Err()
+			}
+		}
+	})
+}
+
 // Stream returns a source with the messages of a stream. It opens the stream again when the connection is lost.
 func Stream[T any](open func(context.Context) (*connect.ServerStreamForClient[T], error)) Source[*T] {
 	return reconnecting(func(ctx context.Context, emit func(*T) bool) error {

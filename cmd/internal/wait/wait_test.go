@@ -110,3 +110,21 @@ func TestNoRequestFollowsTheGoal(t *testing.T) {
 	}))
 	require.Equal(t, 3, requests)
 }
+
+func TestAPollOfTheClusterOutlastsAnElectionButNotAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pollWithOutage := func(outage time.Duration) error {
+			backAt := time.Now().Add(outage)
+			source := PollCluster(time.Second, func(context.Context) (int, error) {
+				if time.Now().Before(backAt) {
+					return 0, connect.NewError(connect.CodeUnavailable, errLost)
+				}
+				return 3, nil
+			})
+			_, err := Until(t.Context(), Config[int]{Source: source, Goal: isThree})
+			return err
+		}
+		require.NoError(t, pollWithOutage(ReconnectTimeout/2))
+		require.ErrorIs(t, pollWithOutage(time.Hour), errLost)
+	})
+}

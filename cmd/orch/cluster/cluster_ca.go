@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"connectrpc.com/connect"
@@ -43,12 +45,15 @@ themselves. Join tokens are revoked; contexts renew themselves.`,
 // awaitStableTrust prints the steps of the CA's rotation until it has ended.
 func awaitStableTrust(cmd *cobra.Command, client clients.Cluster) error {
 	_, err := wait.Until(cmd.Context(), wait.Config[string]{
-		Source: wait.Poll(100*time.Millisecond, func(ctx context.Context) string {
+		Source: wait.PollCluster(100*time.Millisecond, func(ctx context.Context) (string, error) {
 			r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
-			if err != nil || r.Header().Get(api.StaleHeader) != "" { // a stale response may predate the rotation
-				return ""
+			if err != nil {
+				return "", err
 			}
-			return r.Msg.Trust
+			if why := r.Header().Get(api.StaleHeader); why != "" { // a stale response may predate the rotation
+				return "", errors.New(why)
+			}
+			return r.Msg.Trust, nil
 		}),
 		Goal: func(trust string) bool { return trust == api.TrustStable },
 		Show: wait.Lines(cmd.OutOrStdout(), func(trust string) string {
@@ -58,5 +63,9 @@ func awaitStableTrust(cmd *cobra.Command, client clients.Cluster) error {
 			return trust
 		}),
 	})
+	if err != nil && cmd.Context().Err() == nil {
+		return fmt.Errorf("the rotation has begun, and `orch cluster info` shows its progress, "+
+			"but this command cannot follow it: %s", clients.Explain(err))
+	}
 	return err
 }

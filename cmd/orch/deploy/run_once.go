@@ -153,20 +153,18 @@ func removedEarly(stack string, ttl, elapsed time.Duration) error {
 
 // followFirst waits until the first run of a job has started, and follows it.
 func followFirst(cmd *cobra.Command, client clients.Cluster, job string) (*api.JobRun, error) {
-	var removedErr error
-	err := wait.For(cmd.Context(), 0, 50*time.Millisecond, func(ctx context.Context) bool {
-		r, err := clients.Call(ctx, client.ListJobs, &api.ListJobsRequest{Job: job})
-		if isRemoved(err) {
-			removedErr = err
-			return true
-		}
-		return err == nil && len(r.Jobs[0].Runs) > 0 // other errors may pass, as during an election
+	_, err := wait.Until(cmd.Context(), wait.Config[bool]{
+		Source: wait.PollCluster(50*time.Millisecond, func(ctx context.Context) (hasStarted bool, _ error) {
+			r, err := clients.Call(ctx, client.ListJobs, &api.ListJobsRequest{Job: job})
+			if connect.CodeOf(err) == connect.CodeNotFound && !isRemoved(err) {
+				return false, connect.NewError(connect.CodeUnavailable, errors.New("the cluster has no leader"))
+			}
+			return err == nil && len(r.Jobs[0].Runs) > 0, err
+		}),
+		Goal: func(hasStarted bool) bool { return hasStarted },
 	})
 	if err != nil {
 		return nil, err
-	}
-	if removedErr != nil {
-		return nil, removedErr
 	}
 	return render.FollowJob(cmd, client, job, 1)
 }

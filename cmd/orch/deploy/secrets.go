@@ -2,12 +2,14 @@ package deploy
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +17,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/internal/shellwords"
+	"orch/internal/span"
 )
 
 // givenSecrets reads the values of secrets with a source on this machine. dir is the playbook's folder. A secret whose
@@ -73,11 +76,19 @@ func readSecretSource(cmd *cobra.Command, source *api.SecretSource, dir string) 
 	return value, "the output of " + shellwords.Join(source.Command), err
 }
 
+// secretCommandTimeout is how long the command of a secret may run. It leaves a person time to unlock a vault.
+const secretCommandTimeout = 10 * time.Minute
+
 // output runs a program in a folder and returns what it prints.
 func output(cmd *cobra.Command, command []string, dir string) ([]byte, error) {
-	run := exec.CommandContext(cmd.Context(), command[0], command[1:]...)
+	ctx, cancel := context.WithTimeout(cmd.Context(), secretCommandTimeout)
+	defer cancel()
+	run := exec.CommandContext(ctx, command[0], command[1:]...)
 	run.Dir, run.Stdin = dir, os.Stdin // it may ask for a password
 	out, stderr, err := draft.SecretLimit.Output(run)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("it didn't finish within %s", span.Format(secretCommandTimeout))
+	}
 	stderr = bytes.TrimSpace(stderr)
 	if err != nil && len(stderr) > 0 {
 		return nil, fmt.Errorf("%s: %w: %s", shellwords.Join(command), err, stderr)
