@@ -60,7 +60,7 @@ func (s *summary) failingTasksProblem(symptoms []*api.Symptom, nodes []string) *
 		advice += fmt.Sprintf("; to replace the service's tasks, run `orch service restart %s`", s.svc.Id)
 	}
 	return &api.ServiceProblem{
-		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: earliestStart(symptoms),
+		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: s.failingSince(symptoms),
 		Text: text + ": " + symptoms[0].LastFailure, Advice: advice,
 	}
 }

@@ -29,7 +29,7 @@ func (s *summary) withFailingRelease(all []*api.ServiceProblem) []*api.ServicePr
 	}
 	if len(all) > 0 { // they name the cause, such as a closed port
 		for _, cause := range all {
-			cause.Note = false
+			markAsOutage(cause, s.svc.Failing.FoundAt)
 		}
 		return all
 	}

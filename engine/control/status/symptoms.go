@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
@@ -45,7 +43,7 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 		problem := TaskProblem(s.svc, byKind[kind]...)
 		if mayExplain(byKind[kind], failing) {
 			isCauseKnown = true
-			problem.Note = false // clients are affected, so it is more than a note
+			markAsOutage(problem, s.failingSince(failing))
 		}
 		all = append(all, problem)
 	}
@@ -106,24 +104,11 @@ func (s *summary) requestsProblem(symptoms []*api.Symptom, nodes []string) *api.
 	failed := sum(symptoms, (*api.Symptom).GetCount)
 	requests := sum(symptoms, (*api.Symptom).GetRequests)
 	return &api.ServiceProblem{
-		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: earliestStart(symptoms),
+		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: s.failingSince(symptoms),
 		Text: fmt.Sprintf("%d of the last %d %s through %s have failed: %s",
 			failed, requests, countedRequests(s.view, s.svc), prose.FirstFew(nodes), symptoms[0].LastFailure),
 		Advice: FailureAdvice(s.view, s.svc, s.now),
 	}
-}
-
-// earliestStart returns when the first of some symptoms began, or nil if their agents are too old to say.
-func earliestStart(all []*api.Symptom) (earliest *timestamppb.Timestamp) {
-	for _, symptom := range all {
-		if symptom.Since == nil {
-			continue
-		}
-		if earliest == nil || symptom.Since.AsTime().Before(earliest.AsTime()) {
-			earliest = symptom.Since
-		}
-	}
-	return earliest
 }
 
 func sum(all []*api.Symptom, of func(*api.Symptom) uint64) (n uint64) {
