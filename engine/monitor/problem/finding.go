@@ -47,7 +47,7 @@ type Finding struct {
 	firstCrash time.Time // of a service whose only task keeps crashing; otherwise zero
 
 	// These are for withPlannedRestarts.
-	isInPlannedOutage bool      // it is Planned because an operator has stopped a node
+	isInPlannedOutage bool      // it is Planned because an operator has stopped a node, or moves a volume
 	isStarting        bool      // the service only lacks tasks that are starting, and none of them has failed
 	lastFailure       time.Time // of failing requests; zero if it is unknown
 }

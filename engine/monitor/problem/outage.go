@@ -54,6 +54,9 @@ func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v 
 	f.Planned = f.Severity == Warning && hasOpenRollout(svc) && len(svc.Roles) == 0
 	f.hasNoEvent = ev.mayOnlyBeSlow(s, v.Health) || ev.lacksData(f.Subject.ID) // the volume has its own event
 	f.isStarting = cause.GetCode() == api.CauseStarting
+	if cause.GetCode() == api.CauseOperation && ev.isInAcceptedPause(f.Subject.ID) {
+		f = f.inPlannedOutage()
+	}
 	f = ev.blame(f, cause)
 	return f.causedBy(cmp.Or(f.cause, ev.nodeInReason(svc)))
 }

@@ -35,6 +35,7 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 		f := symptomFinding(service, symptom)
 		if f.Code == CodeRequestsFailing {
 			f.lastFailure = ev.lastFailedRequest(id)
+			f.Planned = ev.hasOnlyFailedInPause(s.Stack, symptom.Since, f.lastFailure)
 		}
 		// The other symptoms, such as a lack of memory, name their own cause.
 		if cause.GetDependency() != "" && (f.Code == CodeRequestsFailing || f.Code == CodeTaskRestarting) {
