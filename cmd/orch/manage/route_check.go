@@ -33,7 +33,8 @@ func routeCheck() *cobra.Command {
 the cluster, and that these addresses respond over HTTP, and over HTTPS with the
 right certificate. Also report nodes that can't listen on these ports. Exits
 with 0 if all checks pass, and with 1 if any fail; each failed check shows the
-cause and what to do.`,
+cause and what to do. A failing renewal is shown too, but the check passes for
+as long as the certificate is valid.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		sites, err := fetchSites(cmd.Context(), client, args)

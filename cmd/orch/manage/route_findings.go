@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/shellwords"
 )
 
 // How `orch route check` judges what it has seen. Nothing in this file uses the network.
@@ -175,7 +176,7 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 		case problem != "":
 			add(a.address, what, false, "%s", problem)
 		default:
-			add(a.address, what, true, "certificate valid until %s", a.chain[0].NotAfter.Local().Format(time.DateOnly))
+			add(a.address, what, true, "%s", s.describeValidCertificate(a.chain[0]))
 		}
 	}
 	return all
@@ -250,6 +251,17 @@ func (s site) certificateProblem(a seenAddress, now time.Time) string {
 		return "its certificate expired on " + leaf.NotAfter.Local().Format(time.DateOnly)
 	}
 	return ""
+}
+
+// describeValidCertificate says how long a certificate lasts. A renewal that fails is no failed check, because clients
+// still accept the certificate. But "valid" alone would suggest that nothing has to be done.
+func (s site) describeValidCertificate(leaf *x509.Certificate) string {
+	text := "certificate valid until " + leaf.NotAfter.Local().Format(time.DateOnly)
+	if status := s.certificate(); status.GetState() == api.CertificateFailing {
+		text += fmt.Sprintf(", but its renewal is failing: %s; orch keeps trying, and `orch route retry %s` tries "+
+			"at once", status.Reason, shellwords.Quote(s.host))
+	}
+	return text
 }
 
 // certificate returns the state of the certificate that the cluster gets for the name, or nil if it has another source.

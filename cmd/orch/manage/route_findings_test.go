@@ -104,6 +104,11 @@ func TestRouteFindings(t *testing.T) {
 			api.TLSAcme, []seenAddress{{address: "10.0.0.1", status: 308, chain: other}},
 			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 ok answers with status 308\n" +
 				"10.0.0.1 port 443 WRONG the cluster has no certificate for it yet, failing: a.test: limit"},
+		"not renewed": {&api.CertificateStatus{State: api.CertificateFailing, Reason: "a.test: limit", Digest: digest},
+			api.TLSAcme, []seenAddress{{address: "10.0.0.1", status: 308, chain: right}},
+			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 ok answers with status 308\n" +
+				"10.0.0.1 port 443 ok certificate valid until 2027-01-02, but its renewal is failing: a.test: limit; " +
+				"orch keeps trying, and `orch route retry shop.test` tries at once"},
 		"no certificate": {valid, api.TLSAcme,
 			[]seenAddress{{address: "10.0.0.1", status: 308, handshake: errors.New("tls: unrecognized name")}},
 			"10.0.0.1 DNS ok n1\n10.0.0.1 port 80 ok answers with status 308\n" +

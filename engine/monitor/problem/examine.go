@@ -82,7 +82,7 @@ func (ev *Evidence) examineVersions(add func(Finding)) {
 func (ev *Evidence) examineCertificates(add func(Finding)) {
 	for _, r := range ev.Routes {
 		if c := r.Certificate; c.GetState() == api.CertificateFailing {
-			advice := fmt.Sprintf("run `orch route check %s`; if that finds nothing, the cause may be at the CA. "+
+			advice := fmt.Sprintf("run `orch route check %s`; if its checks pass, the cause may be at the CA. "+
 				"orch keeps trying, and `orch route retry %[1]s` tries at once", r.Host)
 			add(subject(KindRoute, r.Host).finding(CodeCertificateNotRenewed,
 				"its certificate can't be renewed: "+c.Reason, advice).withRemedy(RemedyRetryRoute))
