@@ -50,9 +50,18 @@ func unusableVolume(v *api.VolumeStatus) Finding {
 		f.cause = subject(KindNode, v.Node)
 		f.usedBy = firstUser(v)
 		f.Advice = safeAdvice(v) // the node's finding has the other steps, once for all volumes
+		if slices.ContainsFunc(v.Steps, isRecovery) {
+			// Otherwise this advice would read as if only the node's return could bring the data back.
+			f.Advice += "; if the node is gone for good, `orch volume recover` brings the volume back, as the " +
+				"advice for node " + v.Node + " describes"
+		}
 		f.Steps = nil
 	}
 	return f.criticalIf(v.Condition != api.VolumeUnowned) // its data is there, and only has to be adopted
+}
+
+func isRecovery(step *api.AdviceStep) bool {
+	return strings.HasPrefix(step.Command, "orch volume recover ")
 }
 
 // examineDrain adds a finding if the volumes on a node keep its drain from ending.
