@@ -4444,7 +4444,7 @@ type VolumeMove struct {
 	Volumes       []*VolumeStatus        `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Slots         []string               `protobuf:"bytes,5,rep,name=slots,proto3" json:"slots,omitempty"`
 	Displaced     []*Volume              `protobuf:"bytes,6,rep,name=displaced,proto3" json:"displaced,omitempty"` // unused copies on the target, which go to the trash as the move starts
-	Warning       string                 `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`     // that it won't wait for other replicas that don't serve; may be empty
+	Warning       string                 `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`     // about replicas that don't serve, or a history on the target; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -134,7 +134,8 @@ func TestALostHistoryIsReplayedFromItsBackup(t *testing.T) {
 	require.WithinDuration(t, w.Now, plan.Volumes[0].Replay.Promised.AsTime(), 3*time.Minute)
 	require.Contains(t, plan.Warnings[0], "estimated")
 	require.Contains(t, plan.Warnings[1], "files that are missing")
-	require.Equal(t, plan.Warnings[1:], w.accepted(w.Restore(recoveryOf(uploads))).Warnings)
+	require.Contains(t, plan.Warnings[2], "app/data and its history app/journal will both be on node d")
+	require.Equal(t, plan.Warnings[1:2], w.accepted(w.Restore(recoveryOf(uploads))).Warnings)
 	w.pass(5 * time.Minute)
 	require.NotNil(t, w.view().Copies(data)[0].Origin.GetReplay())
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -41,7 +42,7 @@ func describePlan(
 	if hasConfirmedPlan(r) && len(r.Expected) != len(out.Volumes) {
 		return nil, planChanged(r.Volume)
 	}
-	for _, text := range warnings {
+	for _, text := range slices.Concat(warnings, started.SharedNodeWarnings(v)) {
 		out.warn(text)
 	}
 	return out, nil

@@ -89,16 +89,21 @@ func (r *runner) awaitsPeers() *api.Phrase {
 	return nil
 }
 
-// Warning returns a warning if a move stops a replica although others don't serve, or "".
+// Warning returns what an operator should know before a move, or "".
 func (s *Started) Warning(v state.View) string {
 	if s.Operation == nil || s.Operation.Committed() {
 		return ""
 	}
+	return strings.Join(slices.Concat(s.replicaWarnings(v), s.SharedNodeWarnings(v)), "; ")
+}
+
+// replicaWarnings returns one warning if a move stops a replica although others don't serve.
+func (s *Started) replicaWarnings(v state.View) []string {
 	for _, short := range shortages(v, s.Rows, nil) {
 		if !short.mustWait {
-			return fmt.Sprintf("the move stops a replica of %s although others aren't ready (%s); it would wait for "+
-				"them if the service set min_available", short.service, strings.Join(short.notServing, ", "))
+			return []string{fmt.Sprintf("the move stops a replica of %s although others aren't ready (%s); it would "+
+				"wait for them if the service set min_available", short.service, strings.Join(short.notServing, ", "))}
 		}
 	}
-	return ""
+	return nil
 }
