@@ -109,7 +109,7 @@ func (t Trial) bringAllBack(n *api.Node, rows []*api.Volume) (steps []*api.Advic
 		all, effect = RecoverNode(n.Name), t.nodeRecoveryEffect(rows)
 	}
 	if next, err := t.After(all); err == nil {
-		return []*api.AdviceStep{t.step(all, effect)}, next, nil
+		return []*api.AdviceStep{t.step(all, next.withShortfalls(effect))}, next, nil
 	}
 	// That command fails if a single volume can't come back, such as a cache without a backup.
 	for _, row := range rows {
@@ -125,7 +125,7 @@ func (t Trial) bringAllBack(n *api.Node, rows []*api.Volume) (steps []*api.Advic
 			refusal = cmp.Or(refusal, err)
 			continue
 		}
-		steps = append(steps, t.step(one, effect))
+		steps = append(steps, t.step(one, next.withShortfalls(effect)))
 		t = next
 	}
 	return steps, t, refusal

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"maps"
 	"strings"
 	"time"
 
@@ -107,6 +108,8 @@ func Restore(r *api.RestoreVolumeRequest) Request {
 		if r.Recover {
 			t.markLeaving(plan.Started)
 		}
+		// A node's figure includes the earlier recoveries of the same request, so it replaces theirs.
+		maps.Copy(t.shortfalls, plan.RestoreShortfalls(t.view))
 		return t.changeBackups(plan.Changes())
 	}}
 }

@@ -25,6 +25,15 @@ func (t Trial) MoreRoom(row *api.Volume) *api.Advice {
 	return &api.Advice{Steps: steps}
 }
 
+// withShortfalls adds to the effect of the trial's last request which nodes lack room for it. The figures are rough,
+// and only the target refuses, so the request is advised all the same.
+func (t Trial) withShortfalls(effect string) string {
+	if warning := t.shortfalls.Warning(); warning != "" {
+		return effect + ", but " + warning
+	}
+	return effect
+}
+
 // ForTrash says how to make room on a node by purging its trash, if that has any data. trash has the copies of all
 // nodes, with their rows.
 func ForTrash(n *api.Node, trash []*api.VolumeStatus) []*api.AdviceStep {

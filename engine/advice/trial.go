@@ -14,6 +14,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume/operation"
 	"orch/internal/prose"
 )
 
@@ -36,6 +37,8 @@ type Trial struct {
 	leaving map[string]bool
 	// assumptions has what the last request needs besides, and only a node can check.
 	assumptions []string
+	// shortfalls has the disk space that the targets of the last request's restores seem to lack.
+	shortfalls operation.Shortfalls
 }
 
 // operator is the name under which requests are tried.
@@ -43,12 +46,14 @@ const operator = "advice"
 
 // On returns a trial on a state.
 func On(v state.View, now time.Time) Trial {
-	return Trial{view: v, now: now, leaving: map[string]bool{}}
+	return Trial{view: v, now: now, leaving: map[string]bool{}, shortfalls: operation.Shortfalls{}}
 }
 
 // After returns the trial for the steps that follow a request, or the request's refusal.
 func (t Trial) After(r Request) (Trial, error) {
-	next := Trial{view: t.view, now: t.now, isLater: true, leaving: maps.Clone(t.leaving)}
+	next := On(t.view, t.now)
+	next.isLater = true
+	next.leaving = maps.Clone(t.leaving)
 	if err := r.run(&next); err != nil {
 		return t, err
 	}
@@ -61,7 +66,7 @@ func (t Trial) Try(r Request, effect string) (*api.AdviceStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	step := t.step(r, effect)
+	step := t.step(r, next.withShortfalls(effect))
 	if len(next.assumptions) > 0 {
 		step.Condition = "if " + prose.List(next.assumptions)
 	}

@@ -45,6 +45,9 @@ func describePlan(
 	for _, text := range slices.Concat(warnings, started.SharedNodeWarnings(v)) {
 		out.warn(text)
 	}
+	if text := started.RestoreShortfalls(v).Warning(); text != "" {
+		out.warn(text)
+	}
 	return out, nil
 }
 

@@ -1,6 +1,8 @@
 package operation
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,6 +12,8 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume"
+	"orch/internal/bytesize"
+	"orch/internal/prose"
 )
 
 // Whether data fits on the disk of a node. The state only has rough figures, so they rank the nodes and rule none out.
@@ -92,6 +96,44 @@ func (d demand) shortfall(v state.View, n *api.Node) (lacking uint64) {
 		lacking += needed - min(*facts.RoomForVolumes, needed)
 	}
 	return lacking
+}
+
+// Shortfalls has how many bytes of disk space some nodes seem to lack, by their names.
+type Shortfalls map[string]uint64
+
+// RestoreShortfalls returns what the targets of a restore or a recovery lack for its data. v is the state before it.
+func (s *Started) RestoreShortfalls(v state.View) Shortfalls {
+	if s.Change == nil {
+		return nil // it is in progress, so a part of the data is on the disks already
+	}
+	demands := map[string]demand{} // by the id of the target; each row in the restore of a stack has its own
+	for i, row := range s.Rows {
+		target := row.Operation.Target
+		if demands[target] == nil {
+			demands[target] = demand{}
+		}
+		demands[target][row.Runtime] += restoredSize(s.Runs[i].Backup)
+	}
+	all := Shortfalls{}
+	for target, d := range demands {
+		n := v.Node(target)
+		if lacking := d.shortfall(v, n); lacking > 0 {
+			all[n.Name] = lacking
+		}
+	}
+	return all
+}
+
+// Warning returns a clause that says where to make room, or "" if no node lacks any.
+func (all Shortfalls) Warning() string {
+	if len(all) == 0 {
+		return ""
+	}
+	var clauses []string
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		clauses = append(clauses, fmt.Sprintf("node %s seems to lack %s", node, bytesize.Format(all[node])))
+	}
+	return prose.List(clauses) + " of disk space for the data, so make room there first"
 }
 
 // arrivingAt returns the demand of the operations that are bringing data to a node from others. The recoveries from a
