@@ -70,3 +70,13 @@ func (ev *Evidence) nodeNamed(name string) *api.Node {
 	}
 	return nil
 }
+
+// leaderName returns the name of the leader's node, or "" if that isn't among the nodes.
+func (ev *Evidence) leaderName() string {
+	for _, n := range ev.Nodes {
+		if n.Id == ev.Info.GetLeader() {
+			return n.Name
+		}
+	}
+	return ""
+}

@@ -64,3 +64,12 @@ func TestANodeThatDoesNotAnswerIsNotToBeCheckedAgain(t *testing.T) {
 	require.NotContains(t, all[0].Advice, "network check")
 	require.Contains(t, all[1].Advice, "first fix node b, which may be the cause")
 }
+
+// The leader's own firewall or ARP table may be what keeps a node's heartbeats from it.
+func TestANodeThatIsDownMayOnlyBeCutOffFromTheLeader(t *testing.T) {
+	ev := Evidence{
+		Info:  &api.InfoResponse{Leader: "id-a"},
+		Nodes: []*api.Node{{Id: "id-a", Name: "a"}, {Id: "id-b", Name: "b", Status: api.NodeDown}},
+	}
+	require.Contains(t, ev.nodeDown(ev.Nodes[1]).Advice, "check the network between b and the leader a")
+}

@@ -50,6 +50,11 @@ func (ev *Evidence) nodeDown(n *api.Node) Finding {
 	if ev.Info.GetLeader() == "" {
 		return f // the cluster accepts no command
 	}
+	// Only the leader gets heartbeats, so it can't tell a dead host from a broken path between the two.
+	if leader := ev.leaderName(); leader != "" && n.Availability != api.NodeDrain {
+		f.Advice += fmt.Sprintf("; if orch runs there, check the network between %s and the leader %s, on both hosts",
+			n.Name, leader)
+	}
 	tried := ev.NodeAdvice[n.Id]
 	if len(tried.GetSteps()) > 0 {
 		f.Steps = []*api.AdviceStep{{Effect: f.Advice}} // bringing the node back is the only step that loses nothing
