@@ -62,8 +62,9 @@ func lossError(l loss, peer *api.EndpointNode) error {
 // mtuAdvice returns the remedy for a path that drops large packets. largest is the result of largestPacket, and
 // overhead how many bytes the hosts add to such a packet.
 func mtuAdvice(largest, overhead int) string {
-	const recreate = "; a network keeps its MTU, so then remove its stack and run it again. The stack is down in " +
-		`between and loses its past releases. Its volumes are kept, except for those with on_remove = "delete"`
+	const recreate = "; only if this check still fails then, remove the network's stack and run it again, as a " +
+		"network keeps its MTU. The stack is down in between and loses its past releases. Its volumes are kept, " +
+		`except for those with on_remove = "delete"`
 	if largest == 0 {
 		return "a link between the nodes probably has a smaller MTU: find it with `tracepath`, and set it on the " +
 			"hosts' links" + recreate
