@@ -1,6 +1,7 @@
 package symptom
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"time"
@@ -14,6 +15,9 @@ import (
 const (
 	// slowLatency is how long a slow request waits for its response.
 	slowLatency = time.Second
+	// These are the smallest shares of slow and of failed requests that can be a symptom.
+	minSlowPercent   = 30
+	minFailedPercent = 10
 	// A streak is a symptom once it has minStreak requests and has lasted for streakTime.
 	minStreak  = 10
 	streakTime = 40 * time.Second
@@ -30,6 +34,14 @@ type portion struct{ some, all uint64 }
 func (p *portion) add(o portion) {
 	p.some += o.some
 	p.all += o.all
+}
+
+// addUsual is add for what is usual, in which the older requests count less and less.
+func (p *portion) addUsual(o portion) {
+	p.add(o)
+	if p.all > maxUsual {
+		*p = portion{p.some / 2, p.all / 2}
+	}
 }
 
 func (p portion) isNearlyAll() bool { return p.some > 0 && 10*p.some >= 9*p.all }
@@ -76,12 +88,9 @@ func (h *habit) add(p portion, now time.Time) {
 
 func (h *habit) endStreak() {
 	if !h.isBroken() {
-		h.usual.add(h.streak)
+		h.usual.addUsual(h.streak)
 	}
 	h.streak = portion{}
-	if h.usual.all > maxUsual {
-		h.usual = portion{h.usual.some / 2, h.usual.all / 2}
-	}
 }
 
 // isBroken reports whether nearly all requests have had a trait for a while, which at most a third used to have.
@@ -92,22 +101,23 @@ func (h *habit) isBroken() bool {
 }
 
 func (h *habit) symptom(kind, service, what string) *api.Symptom {
-	return &api.Symptom{
-		Kind: kind, Service: service, Count: h.streak.some, Requests: h.streak.all,
-		Text: fmt.Sprintf("%s, compared with %d%% of the earlier ones", what, 100*h.usual.some/h.usual.all),
-	}
+	return unusualRequests(kind, service, what, h.streak, h.usual)
 }
 
 // habits follows the requests to one service, whichever version gets them.
 type habits struct {
-	slow, redirected, rejected habit
-	lastStatus                 uint32 // of a response that was redirected or rejected
+	slow, failed         share
+	redirected, rejected habit  // crawlers cause many of these, so a mere share says nothing
+	lastStatus           uint32 // of a response that was redirected or rejected
+	lastFailure          string
 }
 
 // traits counts the requests to a service between two samples.
 type traits struct {
 	all, slow, redirected, rejected uint64
+	failed, served                  uint64
 	lastStatus                      uint32
+	lastFailure                     string
 }
 
 // add adds the requests to a version. previous may be nil.
@@ -123,6 +133,12 @@ func (t *traits) add(previous, current *api.ServiceTraffic) {
 	if redirected+rejected > 0 {
 		t.lastStatus = current.LastUnservedStatus
 	}
+	failed := rise((*api.ServiceTraffic).GetFailed)
+	if failed > 0 {
+		t.lastFailure = current.LastFailure
+	}
+	t.failed += failed
+	t.served += rise((*api.ServiceTraffic).Served)
 	t.all += rise((*api.ServiceTraffic).GetRequests)
 	t.slow += rise(countSlow)
 	t.redirected += redirected
@@ -164,21 +180,35 @@ func (w *Watch) followHabits(totals *api.TotalsResponse, now time.Time) {
 		}
 		w.habits[service].add(t, now)
 	}
+	// An outage has a symptom of its own, which must not be followed by a note about the same requests.
+	for _, outage := range w.outages {
+		if h := w.habits[outage.Service]; h != nil {
+			h.failed.discardWindow()
+			h.slow.discardWindow()
+		}
+	}
 }
 
 func (h *habits) add(t traits, now time.Time) {
 	// The proxy counts a request just before its status, so a sample may fall between the two.
 	of := func(some uint64) portion { return portion{min(some, t.all), t.all} }
-	h.slow.add(of(t.slow), now)
+	h.slow.add(of(t.slow), minSlowPercent, now)
+	h.failed.add(portion{t.failed, t.failed + t.served}, minFailedPercent, now)
 	h.redirected.add(of(t.redirected), now)
 	h.rejected.add(of(t.rejected), now)
 	if t.lastStatus != 0 {
 		h.lastStatus = t.lastStatus
 	}
+	h.lastFailure = cmp.Or(t.lastFailure, h.lastFailure)
 }
 
 func (h *habits) symptoms(service string) (all []*api.Symptom) {
-	if h.slow.isBroken() {
+	if h.failed.hasRisen() {
+		unreliable := h.failed.symptom(api.SymptomRequestsUnreliable, service, "have failed")
+		unreliable.LastFailure = h.lastFailure
+		all = append(all, unreliable)
+	}
+	if h.slow.hasRisen() {
 		all = append(all, h.slow.symptom(api.SymptomRequestsSlow, service, "took over a second"))
 	}
 	suchAs := func(class uint32) string {

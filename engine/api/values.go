@@ -599,16 +599,17 @@ const OnChangeFile = "file"
 
 // Kinds of a Symptom. They are also the codes of the problems that they cause.
 const (
-	SymptomNotListening     = "not_listening"
-	SymptomRequestsFailing  = "requests_failing"
-	SymptomOutOfMemory      = "out_of_memory"
-	SymptomOutOfPids        = "out_of_pids"
-	SymptomPaused           = "task_paused"
-	SymptomWarning          = "task_warning"
-	SymptomRequestsSlow     = "requests_slow"
-	SymptomResponsesChanged = "responses_changed"
-	SymptomLimitNear        = "limit_near"
-	SymptomLimitReached     = "limit_reached"
+	SymptomNotListening       = "not_listening"
+	SymptomRequestsFailing    = "requests_failing"
+	SymptomOutOfMemory        = "out_of_memory"
+	SymptomOutOfPids          = "out_of_pids"
+	SymptomPaused             = "task_paused"
+	SymptomWarning            = "task_warning"
+	SymptomRequestsSlow       = "requests_slow"
+	SymptomResponsesChanged   = "responses_changed"
+	SymptomRequestsUnreliable = "requests_unreliable"
+	SymptomLimitNear          = "limit_near"
+	SymptomLimitReached       = "limit_reached"
 )
 
 // Resources of a Limit.

@@ -8,8 +8,8 @@ import (
 	"orch/engine/api"
 )
 
-// habitKinds are the symptoms of requests that don't fail, but fare worse than the service's earlier ones.
-var habitKinds = []string{api.SymptomResponsesChanged, api.SymptomRequestsSlow}
+// habitKinds are the symptoms of requests that fare worse than the service's earlier ones, short of an outage.
+var habitKinds = []string{api.SymptomRequestsUnreliable, api.SymptomResponsesChanged, api.SymptomRequestsSlow}
 
 // habitProblem returns the note for symptoms of one of those kinds. Each node compares with its own earlier requests,
 // so they can't be added up, and it describes the largest.
@@ -24,10 +24,16 @@ func (s *summary) habitProblem(symptoms []*api.Symptom) *api.ServiceProblem {
 		p.Text += fmt.Sprintf("; %d nodes see such a change", len(symptoms))
 	}
 	advice := FailureAdvice(s.view, s.svc, s.now)
-	if largest.Kind == api.SymptomRequestsSlow {
+	switch largest.Kind {
+	case api.SymptomRequestsUnreliable:
+		if largest.LastFailure != "" {
+			p.Text += "; the last failure: " + largest.LastFailure
+		}
+		p.Advice = "the cause is unknown, and may be a service that only some requests need; " + advice
+	case api.SymptomRequestsSlow:
 		p.Advice = "the cause is unknown, and may be a service that it calls: `orch top " + s.svc.Stack +
 			"` shows whether one is busy; " + advice
-	} else {
+	case api.SymptomResponsesChanged:
 		p.Advice = "open the site to see whether it works, as a crawler can cause this too; if it doesn't, " + advice
 	}
 	return p

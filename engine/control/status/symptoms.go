@@ -229,7 +229,8 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomLimitNear, api.SymptomLimitReached:
 		p.Text, p.Advice = describeLimit(svc, first.Limit, tasks)
-	case api.SymptomRequestsFailing, api.SymptomRequestsSlow, api.SymptomResponsesChanged: // they aren't about tasks
+	case api.SymptomRequestsFailing, api.SymptomRequestsUnreliable, api.SymptomRequestsSlow,
+		api.SymptomResponsesChanged: // they aren't about tasks
 	}
 	return p
 }

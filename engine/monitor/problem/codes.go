@@ -55,21 +55,22 @@ const (
 	CodeInMaintenance    Code = "in_maintenance"
 
 	// Engines word these: see api.ServiceProblem.
-	CodeNotListening     Code = api.SymptomNotListening
-	CodeRequestsFailing  Code = api.SymptomRequestsFailing
-	CodeRequestsSlow     Code = api.SymptomRequestsSlow
-	CodeResponsesChanged Code = api.SymptomResponsesChanged
-	CodeOutOfMemory      Code = api.SymptomOutOfMemory
-	CodeOutOfPids        Code = api.SymptomOutOfPids
-	CodeTaskPaused       Code = api.SymptomPaused
-	CodeTaskWarning      Code = api.SymptomWarning
-	CodeTaskRestarting   Code = status.CodeRestarting
-	CodeLimitNear        Code = api.SymptomLimitNear // this and the next may also be about a node
-	CodeLimitReached     Code = api.SymptomLimitReached
-	CodeCPUThrottled     Code = status.CodeCPUThrottled
-	CodeJobOverdue       Code = status.CodeJobOverdue
-	CodeDataKept         Code = status.CodeDataKept
-	CodeImageFilesHidden Code = status.CodeImageFilesHidden
+	CodeNotListening       Code = api.SymptomNotListening
+	CodeRequestsFailing    Code = api.SymptomRequestsFailing
+	CodeRequestsSlow       Code = api.SymptomRequestsSlow
+	CodeRequestsUnreliable Code = api.SymptomRequestsUnreliable
+	CodeResponsesChanged   Code = api.SymptomResponsesChanged
+	CodeOutOfMemory        Code = api.SymptomOutOfMemory
+	CodeOutOfPids          Code = api.SymptomOutOfPids
+	CodeTaskPaused         Code = api.SymptomPaused
+	CodeTaskWarning        Code = api.SymptomWarning
+	CodeTaskRestarting     Code = status.CodeRestarting
+	CodeLimitNear          Code = api.SymptomLimitNear // this and the next may also be about a node
+	CodeLimitReached       Code = api.SymptomLimitReached
+	CodeCPUThrottled       Code = status.CodeCPUThrottled
+	CodeJobOverdue         Code = status.CodeJobOverdue
+	CodeDataKept           Code = status.CodeDataKept
+	CodeImageFilesHidden   Code = status.CodeImageFilesHidden
 
 	// These are about a route's own certificate.
 	CodeCertificateUnusable  Code = "certificate_unusable"

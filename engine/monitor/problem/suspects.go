@@ -10,7 +10,7 @@ import (
 // hostSymptoms are the findings about a service that a fault of a host's network or disk can cause.
 var hostSymptoms = []Code{
 	CodeServiceUnready, CodeServiceFailing, CodeNotListening, CodeRequestsFailing, CodeRequestsWorse, CodeRequestsSlow,
-	CodeTaskRestarting,
+	CodeRequestsUnreliable, CodeTaskRestarting,
 }
 
 // blameHosts keeps an operator from treating services while a network or a disk is at fault. It changes the findings.
