@@ -41,7 +41,8 @@ func kindsDuring(seed uint64, perSample int, phases ...phase) (atEnd []string, e
 			}
 			now = now.Add(Interval)
 			atEnd = nil
-			for _, s := range w.Next(Sample{Traffic: &api.TotalsResponse{Services: []*api.ServiceTraffic{total}}}, now) {
+			sample := Sample{Traffic: &api.TotalsResponse{Services: []*api.ServiceTraffic{total}}}
+			for _, s := range w.Next(sample, now) {
 				atEnd = append(atEnd, s.Kind)
 				ever[s.Kind] = true
 			}
@@ -74,11 +75,12 @@ func TestAFaultThatHitsSomeRequestsIsNoted(t *testing.T) {
 }
 
 func TestUsualSharesAndShortFaultsAreNotNoted(t *testing.T) {
+	flawless := phase{length: time.Hour}
 	healthy := phase{length: time.Hour, failed: 0.005, slow: 0.02}
 	for name, phases := range map[string][]phase{
 		"healthy":              {healthy, healthy},
 		"it has always failed": {{length: 2 * time.Hour, failed: 0.3, slow: 0.4}},
-		"a restart":            {{length: time.Hour}, {length: 20 * time.Second, failed: 1, slow: 1}, {length: time.Hour}},
+		"a restart":            {flawless, {length: 20 * time.Second, failed: 1, slow: 1}, flawless},
 		"slightly worse":       {healthy, {length: time.Hour, failed: 0.02, slow: 0.08}},
 	} {
 		for seed := range uint64(10) {

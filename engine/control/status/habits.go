@@ -33,7 +33,7 @@ func (s *summary) habitProblem(symptoms []*api.Symptom) *api.ServiceProblem {
 	case api.SymptomRequestsSlow:
 		p.Advice = "the cause is unknown, and may be a service that it calls: `orch top " + s.svc.Stack +
 			"` shows whether one is busy; " + advice
-	case api.SymptomResponsesChanged:
+	default: // the responses have changed
 		p.Advice = "open the site to see whether it works, as a crawler can cause this too; if it doesn't, " + advice
 	}
 	return p

@@ -56,6 +56,9 @@ func TestSymptoms(t *testing.T) {
 	slow := func(n uint64) *api.Symptom {
 		return &api.Symptom{Kind: api.SymptomRequestsSlow, Count: n, Requests: n, Text: "were slow"}
 	}
+	unreliable := &api.Symptom{
+		Kind: api.SymptomRequestsUnreliable, Count: 40, Requests: 90, Text: "have failed", LastFailure: "it broke",
+	}
 	failingAt := func(task string, ago time.Duration) *api.Symptom {
 		symptom := failing(ago)
 		symptom.Task = "app/web." + task
@@ -86,6 +89,8 @@ func TestSymptoms(t *testing.T) {
 		"many kills":                 {[]*api.Symptom{killed(3)}, "out of memory in web.1 … 3 processes"},
 		"slow": {[]*api.Symptom{slow(12), slow(30)},
 			"note: 30 of the last 30 requests through a were slow; 2 nodes … `orch top app`"},
+		"some fail": {[]*api.Symptom{unreliable},
+			"note: 40 of the last 90 requests through a have failed; the last failure: it broke … cause is unknown"},
 		"slow and failing":          {[]*api.Symptom{slow(12), failing(0)}, "95 of the last 100 requests through a"},
 		"its task is gone":          {[]*api.Symptom{closed("3#1")}, ""},
 		"its tasks are new":         {[]*api.Symptom{failing(time.Hour)}, ""},
