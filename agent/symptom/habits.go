@@ -180,9 +180,11 @@ func (w *Watch) followHabits(totals *api.TotalsResponse, now time.Time) {
 		}
 		w.habits[service].add(t, now)
 	}
-	// An outage has a symptom of its own, which must not be followed by a note about the same requests.
+	// An outage has a symptom of its own, which must not be followed by a note about the same requests. That symptom
+	// can outlast its failures by minutes, and must not hide another fault meanwhile.
 	for _, outage := range w.outages {
-		if h := w.habits[outage.Service]; h != nil {
+		isGoingOn := now.Sub(outage.LastFailureAt.AsTime()) <= 2*Interval
+		if h := w.habits[outage.Service]; h != nil && isGoingOn {
 			h.failed.discardWindow()
 			h.slow.discardWindow()
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -89,5 +90,21 @@ func TestUsualSharesAndShortFaultsAreNotNoted(t *testing.T) {
 				require.Empty(t, ever, "%s, with seed %d and %d requests in a sample", name, seed, perSample)
 			}
 		}
+	}
+}
+
+// A node reports a task's outage for minutes after that task was replaced, and the engines then ignore it.
+func TestOnlyAnOutageThatGoesOnHidesAShareOfFailures(t *testing.T) {
+	for sinceLastFailure, wantsNote := range map[time.Duration]bool{time.Second: false, 2 * time.Minute: true} {
+		w := Watch{habits: map[string]*habits{"s/web": {failed: share{usual: portion{0, 1000}}}}}
+		w.last.Traffic = &api.TotalsResponse{}
+		halfFailed := &api.ServiceTraffic{Service: "s/web", Version: "v1", Requests: 20, Failures: 10, Failed: 10}
+		now := time.Unix(1e9, 0)
+		for range windowSamples {
+			now = now.Add(Interval)
+			w.outages = []*api.Symptom{{Service: "s/web", LastFailureAt: timestamppb.New(now.Add(-sinceLastFailure))}}
+			w.followHabits(&api.TotalsResponse{Services: []*api.ServiceTraffic{halfFailed}}, now)
+		}
+		require.Equal(t, wantsNote, w.habits["s/web"].failed.hasRisen(), sinceLastFailure)
 	}
 }
