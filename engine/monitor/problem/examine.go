@@ -102,6 +102,8 @@ func (ev *Evidence) examineWebhooks(add func(Finding)) {
 // NoLeader returns the finding about a cluster that has no leader.
 func NoLeader(info *api.InfoResponse) Finding {
 	problem := "it has no leader: " + cmp.Or(info.Reason, "the reason isn't known")
-	advice := "start the engines that are down; only if they are lost for good, see `orch cluster recover --help`"
+	advice := "start the engines that are down; if they run, the one that has answered may only be cut off from the " +
+		"leader, so run `orch doctor` on another engine's host, and check the network between them; " +
+		"only if they are lost for good, see `orch cluster recover --help`"
 	return subject(KindCluster, "").finding(CodeNoLeader, problem, advice).critical()
 }
