@@ -37,7 +37,7 @@ func (e *Engine) newServer(services http.Handler) *http.Server {
 		TLSNextProto:      map[string]func(*http.Server, *tls.Conn, http.Handler){ca.ProtoRaft: e.serveRaft},
 		ConnContext:       ca.ConnContext,
 		ReadHeaderTimeout: 10 * time.Second,
-		IdleTimeout:       5 * time.Minute, // longer than that of orch's clients, so that they close first
+		IdleTimeout:       5 * time.Minute, // orch's clients close idle connections sooner
 		ErrorLog:          slog.NewLogLogger(e.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	server.Protocols = new(http.Protocols)

@@ -42,12 +42,15 @@ func (s *share) add(p portion, minPercent uint64, now time.Time) {
 	}
 	s.push(p, now)
 	switch {
-	case !s.hasRisen() && s.isUnusual(minPercent) && p.some > 0:
-		s.risenAt = now
-	case s.hasRisen() && now.Sub(s.risenAt) > newHabitTime:
+	case !s.hasRisen():
+		// Without the trait in the newest sample, the fault may be over already.
+		if p.some > 0 && s.isUnusual(minPercent) {
+			s.risenAt = now
+		}
+	case now.Sub(s.risenAt) > newHabitTime:
 		s.usual = s.latest()
 		s.discardWindow()
-	case s.hasRisen() && s.isOver(minPercent):
+	case s.isOver(minPercent):
 		s.discardWindow()
 	}
 }
@@ -103,10 +106,15 @@ func (s *share) isUnusual(minPercent uint64) bool {
 	latest := s.latest()
 	hasLasted := affectedSamples >= minAffectedSamples && latest.some >= minStreak
 	isLarge := 100*latest.some >= minPercent*latest.all
-	// One is added, because none of a few earlier requests doesn't show that the trait is rare.
-	isFarAboveUsual := latest.some*s.usual.all >= riseFactor*(s.usual.some+1)*latest.all
-	wasRare := s.usual.all >= minUsual && 100*s.usual.some <= maxUsualPercent*s.usual.all
-	return wasRare && hasLasted && isLarge && isFarAboveUsual
+	return hasLasted && isLarge && isFarAbove(latest, s.usual)
+}
+
+// isFarAbove reports whether a trait used to be rare, and is now several times as frequent.
+func isFarAbove(latest, usual portion) bool {
+	wasRare := usual.all >= minUsual && 100*usual.some <= maxUsualPercent*usual.all
+	// One is added, because a few earlier requests may all have lacked the trait by chance.
+	hasMultiplied := latest.some*usual.all >= riseFactor*(usual.some+1)*latest.all
+	return wasRare && hasMultiplied
 }
 
 // isOver reports whether a rise has ended. That takes half the share that begins one, so that it doesn't come and go.

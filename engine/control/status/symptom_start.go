@@ -27,7 +27,7 @@ func earliestStart(all []*api.Symptom) (earliest *timestamppb.Timestamp) {
 }
 
 // failingSince returns when the requests of some symptoms began to fail, or nil if that is unknown. A node keeps such a
-// symptom until a request succeeds. So its start may be that of an earlier outage, after which the tasks became ready.
+// symptom until a request succeeds. So it may date from an earlier outage, after which the tasks became ready.
 func (s *summary) failingSince(failing []*api.Symptom) *timestamppb.Timestamp {
 	reported := earliestStart(failing)
 	if reported == nil {
