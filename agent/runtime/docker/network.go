@@ -208,6 +208,9 @@ func networkError(err error) error {
 			task.RestoreDockerRules, err))
 	case strings.Contains(text, "Pool overlaps"): // perhaps with itself: Docker completes a call that was canceled
 		return task.OfHost(fmt.Errorf("its subnet overlaps that of another network on this node: %w", err))
+	case strings.Contains(text, "is ambiguous"): // the loser of the race in createOnlyNetwork is about to give way
+		return task.OfHost(fmt.Errorf("two networks on this node have the same name; if that lasts, remove the one "+
+			"that no container uses, by its id in `docker network ls`: %w", err))
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package docker_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"orch/agent/runtime/docker"
 	"orch/agent/task"
 	"orch/engine/api"
 )
@@ -26,19 +28,11 @@ import (
 // the two steps (moby/moby#20648). Two clusters on one host can therefore each get a network of that name.
 func TestTwoClustersCreateANetworkAtOnce(t *testing.T) {
 	c, cluster, ref, secrets := daemon(t)
-	stack := cluster
-	name := "orch_" + stack + "_default"
+	name := "orch_" + cluster + "_default"
 	t.Setenv("DOCKER_HOST", racingDocker(t, c, name))
 	rt := open(t, cluster, secrets)
 
-	x := &task.Task{
-		ID: stack + "/app.1#1", Cluster: cluster, Stack: stack, Service: "app", Slot: stack + "/app.1",
-		Spec: waiting(ref), Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
-	}
-	t.Cleanup(func() {
-		assert.NoError(t, rt.Remove(context.Background(), x.ID))
-		assert.NoError(t, rt.Prune(context.Background(), nil, true))
-	})
+	x := taskOnNetwork(t, rt, cluster, ref)
 	observed, err := rt.Start(t.Context(), x)
 	require.NoError(t, err)
 	assert.Equal(t, task.Running, observed.Phase)
@@ -50,6 +44,65 @@ func TestTwoClustersCreateANetworkAtOnce(t *testing.T) {
 	networks, err := c.NetworkList(t.Context(), network.ListOptions{Filters: ours})
 	require.NoError(t, err)
 	assert.Len(t, networks, 1)
+}
+
+// The cluster that wins that race can't start a container until the other one has removed its network.
+func TestANetworksNamesakeIsTheHostsFault(t *testing.T) {
+	c, cluster, ref, secrets := daemon(t)
+	rt := open(t, cluster, secrets)
+	x := taskOnNetwork(t, rt, cluster, ref)
+	_, err := rt.Start(t.Context(), x)
+	require.NoError(t, err)
+	require.NoError(t, rt.Remove(t.Context(), x.ID))
+
+	namesake := createNamesake(t, c, "orch_"+cluster+"_default")
+	if namesake == "" {
+		return // this version of Docker has no such race
+	}
+	_, err = rt.Start(t.Context(), x)
+	assert.True(t, task.IsHostFault(err), "the same task is tried again after %v", err)
+
+	require.NoError(t, c.NetworkRemove(t.Context(), namesake))
+	require.NoError(t, rt.Remove(t.Context(), x.ID))
+	observed, err := rt.Start(t.Context(), x)
+	require.NoError(t, err)
+	assert.Equal(t, task.Running, observed.Phase)
+}
+
+// createNamesake creates a second network of a name, and returns its id, or "" if Docker refuses. Docker's own client
+// always asks the daemon to look for duplicates, so the request is written by hand.
+func createNamesake(t *testing.T, c *client.Client, name string) string {
+	body := strings.NewReader(fmt.Sprintf(`{"Name": %q}`, name))
+	direct := http.Client{Transport: transportTo(c)}
+	response, err := direct.Post("http://docker/networks/create", "application/json", body)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusConflict {
+		return ""
+	}
+	require.Equal(t, http.StatusCreated, response.StatusCode)
+	var created network.CreateResponse
+	require.NoError(t, json.NewDecoder(response.Body).Decode(&created))
+	return created.ID
+}
+
+func transportTo(c *client.Client) *http.Transport {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Dialer()(ctx) }
+	return &http.Transport{DialContext: dial, DisableKeepAlives: true}
+}
+
+// taskOnNetwork returns a task on the default network of a stack that has the cluster's name.
+func taskOnNetwork(t *testing.T, rt *docker.Runtime, cluster, image string) *task.Task {
+	stack := cluster
+	x := &task.Task{
+		ID: stack + "/app.1#1", Cluster: cluster, Stack: stack, Service: "app", Slot: stack + "/app.1",
+		Spec: waiting(image), Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
+	}
+	t.Cleanup(func() {
+		assert.NoError(t, rt.Remove(context.Background(), x.ID))
+		assert.NoError(t, rt.Prune(context.Background(), nil, true))
+	})
+	return x
 }
 
 // racingDocker returns the address of a proxy for Docker. The first request to create a network loses a race: someone
@@ -67,9 +120,8 @@ func racingDocker(t *testing.T, c *client.Client, name string) string {
 		r.Body = io.NopCloser(strings.NewReader(unchecked))
 		r.ContentLength = int64(len(unchecked))
 	}
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Dialer()(ctx) }
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
-		Transport: &http.Transport{DialContext: dial},
+		Transport: transportTo(c),
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", "docker"
 			if strings.HasSuffix(r.Out.URL.Path, "/networks/create") {

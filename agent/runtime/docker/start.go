@@ -160,7 +160,7 @@ func (r *Runtime) createContainer(ctx context.Context, t *task.Task, q *request,
 	for _, n := range q.more {
 		err := r.docker().NetworkConnect(ctx, n.name, id, r.endpoint(t, n))
 		if err != nil && !isAlreadyConnected(err) {
-			return "", err
+			return "", networkError(err)
 		}
 	}
 	return id, nil
