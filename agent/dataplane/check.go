@@ -36,6 +36,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 	var mu sync.Mutex
 	var all []*api.Finding
 	failed := map[*api.Finding]error{}
+	var trips roundTrips
 	found := func(peer, what string, err error, good string) {
 		f := &api.Finding{Node: p.cfg.Name, Peer: peer, What: what, Ok: err == nil, Text: good}
 		if n, isNote := errors.AsType[note](err); isNote {
@@ -45,6 +46,9 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		}
 		if cut, isCut := errors.AsType[cutOff](err); isCut {
 			f.Services = cut.services
+		}
+		if peer != "" && isMissingReply(err) {
+			p.measureRoundTrip(ctx, &trips, peer)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -85,7 +89,11 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		}
 	}
 	work.Wait()
-	all = append(all, p.explainFailures(ctx, failed, refused, connecting)...)
+	known := peerStates{refused: refused, connecting: connecting, delays: trips.long()}
+	for peer, roundTrip := range known.delays {
+		all = append(all, delayFinding(p.cfg.Name, peer, roundTrip))
+	}
+	all = append(all, p.explainFailures(ctx, failed, known)...)
 	slices.SortStableFunc(all, func(a, b *api.Finding) int {
 		return cmp.Or(cmp.Compare(a.Peer, b.Peer), cmp.Compare(a.What, b.What))
 	})
@@ -101,10 +109,17 @@ func checkClock(leaderTime time.Time) error {
 		"run a time service (chrony, systemd-timesyncd) on both", ahead.Round(time.Millisecond))
 }
 
+// peerStates is what a check has learned about other nodes besides its findings.
+type peerStates struct {
+	refused    []string                 // the ids of those that refuse this node, or that it refuses
+	connecting map[string]bool          // by id: the mesh has only just got it
+	delays     map[string]time.Duration // by name: the round trips that are long
+}
+
 // explainFailures sets the texts of the failed findings, and returns further ones if this host's firewall may be the
-// cause. It runs after all checks, because one may explain another. refused and connecting have the ids of nodes.
+// cause. It runs after all checks, because one may explain another.
 func (p *Plane) explainFailures(
-	ctx context.Context, failed map[*api.Finding]error, refused []string, connecting map[string]bool,
+	ctx context.Context, failed map[*api.Finding]error, known peerStates,
 ) (causes []*api.Finding) {
 	peers := map[string]*api.EndpointNode{}
 	for _, n := range p.Nodes() {
@@ -114,12 +129,13 @@ func (p *Plane) explainFailures(
 	for f, err := range failed {
 		peer := peers[f.Peer]
 		c := circumstances{
-			self: p.currentAddress(), peer: peer, refused: slices.Contains(refused, peer.GetId()),
-			disruption: p.recentDisruption(), connecting: connecting[peer.GetId()],
+			self: p.currentAddress(), peer: peer, refused: slices.Contains(known.refused, peer.GetId()),
+			disruption: p.recentDisruption(), connecting: known.connecting[peer.GetId()],
+			isDelayed: known.delays[f.Peer] > 0,
 		}
 		f.Text = c.explain(err)
 		isTaskTraffic := f.What == api.CheckDNS || f.What == api.CheckOverlay
-		hasKnownCause := c.transient() != "" || peer.GetSuspect()
+		hasKnownCause := c.transient() != "" || peer.GetSuspect() || c.isDelayed
 		// Only these checks test traffic on orch's own devices, which is all that Admission.Explain knows about. They
 		// only run with p.networks, so that isn't nil below.
 		if isTaskTraffic && !hasKnownCause {

@@ -29,6 +29,13 @@ type partialLoss struct{ seen, advice string }
 
 func (l partialLoss) Error() string { return l.seen + ": " + l.advice }
 
+// isMissingReply reports whether a check has failed because some or all of its packets got no reply in time.
+func isMissingReply(err error) bool {
+	_, isSilence := errors.AsType[silence](err)
+	_, isPartial := errors.AsType[partialLoss](err)
+	return isSilence || isPartial
+}
+
 // relaySilence returns the failure to connect to a relay, for a reason that the proxy process has reported.
 func relaySilence(why, relay string) silence {
 	allow := "allow TCP to " + relay + " in the firewalls between them"
@@ -45,6 +52,7 @@ type circumstances struct {
 	refused    bool              // the peer's relay port answers, but the two don't accept each other
 	disruption string            // of this node, see Plane.Disrupted
 	connecting bool              // the mesh has only just got the peer
+	isDelayed  bool              // the round trip to the peer is long
 }
 
 // transient returns a cause of failures that passes by itself, or "".
@@ -63,8 +71,14 @@ func (c circumstances) transient() string {
 
 // explain returns the text of a failed check.
 func (c circumstances) explain(err error) string {
-	if l, isPartial := errors.AsType[partialLoss](err); isPartial && c.transient() != "" {
-		return l.seen + ": " + c.transient()
+	const delayed = "replies may only be late: first fix what the check `" + api.CheckDelay + "` has found"
+	if l, isPartial := errors.AsType[partialLoss](err); isPartial {
+		if c.isDelayed {
+			return l.seen + ": " + delayed
+		}
+		if c.transient() != "" {
+			return l.seen + ": " + c.transient()
+		}
 	}
 	s, isSilence := errors.AsType[silence](err)
 	if !isSilence {
@@ -80,6 +94,8 @@ func (c circumstances) explain(err error) string {
 	case c.self.Lost && peer != nil:
 		return fmt.Sprintf("%s: this node's host no longer has the address %s: run `orch cluster advertise` there",
 			s.seen, c.self.Host)
+	case c.isDelayed:
+		return s.seen + ": " + delayed
 	case c.transient() != "" && !peer.GetSuspect():
 		return strings.TrimSuffix(err.Error(), s.advice) + c.transient() // err may wrap s
 	case advertisesForeignAddress:

@@ -66,8 +66,9 @@ func mtuAdvice(largest, overhead int) string {
 		"network keeps its MTU. The stack is down in between and loses its past releases. Its volumes are kept, " +
 		`except for those with on_remove = "delete"`
 	if largest == 0 {
-		return "a link between the nodes probably has a smaller MTU: find it with `tracepath`, and set it on the " +
-			"hosts' links" + recreate
+		// Nothing has been measured, which a congested link causes as well.
+		return unknownCause + "look for a congested link with `tc -s qdisc` on both nodes, and for one with a " +
+			"smaller MTU with `tracepath`. If there is a smaller MTU, set it on the hosts' links" + recreate
 	}
 	return fmt.Sprintf("the largest that arrive have %d bytes, so set the MTU of the hosts' links to %d",
 		largest, largest+overhead) + recreate

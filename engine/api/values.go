@@ -537,6 +537,7 @@ const (
 	CheckOverlay  = "overlay"
 	CheckFirewall = "firewall"
 
+	CheckDelay     = "delay"     // the round trip to another node
 	CheckLinks     = "links"     // the devices and routes between tasks and their own node
 	CheckOutside   = "outside"   // the path from tasks to what lies beyond their node
 	CheckResolvers = "resolvers" // the host's DNS servers, which resolve all other names for tasks

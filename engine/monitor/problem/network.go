@@ -20,12 +20,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 	type kind struct{ node, what string }
 	var first []*api.Finding // of each kind
 	count := map[kind]int{}
-	hasBrokenLinks := map[string]bool{} // by node
-	for _, f := range ev.Network {
-		if f.What == api.CheckLinks && !f.Ok {
-			hasBrokenLinks[f.Node] = true
-		}
-	}
+	causes := networkCausesIn(ev.Network)
 	for _, f := range ev.Network {
 		if !isNetworkProblem(f, nodes) {
 			continue
@@ -34,8 +29,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 			add(blockedPortFinding(f))
 			continue
 		}
-		// Tasks that are cut off on their own node don't reply to other nodes either. Only their node knows why.
-		if f.What == api.CheckOverlay && hasBrokenLinks[f.Peer] {
+		if causes.explain(f) {
 			continue
 		}
 		k := kind{f.Node, f.What}
@@ -64,6 +58,9 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		found.failedChecks = count[kind{f.Node, f.What}]
 		if f.What == api.CheckLinks {
 			found = found.asCauseFor(linksOf(f.Node))
+		}
+		if f.What == api.CheckDelay && causes.hasCongestedLink(f.Node) {
+			found = found.asCause() // its engine answers too late as well
 		}
 		add(found)
 	}

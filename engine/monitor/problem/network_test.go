@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -72,4 +73,41 @@ func TestANodeThatIsDownMayOnlyBeCutOffFromTheLeader(t *testing.T) {
 		Nodes: []*api.Node{{Id: "id-a", Name: "a"}, {Id: "id-b", Name: "b", Status: api.NodeDown}},
 	}
 	require.Contains(t, ev.nodeDown(ev.Nodes[1]).Advice, "check the network between b and the leader a")
+}
+
+func TestChecksThatFailForOneReasonAreOneFinding(t *testing.T) {
+	failed := func(node, peer string, checks ...string) (all []*api.Finding) {
+		for _, what := range checks {
+			all = append(all, &api.Finding{Node: node, Peer: peer, What: what, Text: what})
+		}
+		return all
+	}
+	timeouts := []string{api.CheckMesh, api.CheckOverlay, api.CheckRelay}
+	for name, c := range map[string]struct {
+		checks []*api.Finding
+		want   []string
+	}{
+		"b's link is congested": {slices.Concat(
+			failed("a", "b", timeouts...), failed("a", "b", api.CheckDelay), failed("c", "b", timeouts...),
+			failed("b", "a", api.CheckDelay, api.CheckMesh), failed("b", "c", api.CheckDelay),
+		), []string{"b delay"}},
+		"only one pair has a delay": {slices.Concat(
+			failed("a", "b", api.CheckDelay), failed("b", "a", api.CheckDelay), failed("c", "b", api.CheckRelay),
+		), []string{"a delay", "b delay", "c relay"}},
+		"b answers the leader too late": {slices.Concat(
+			failed("a", "b", api.CheckDelay), failed("b", "", api.CheckNode),
+		), []string{"a delay"}},
+		"large packets are lost": {slices.Concat(
+			failed("a", "b", api.CheckPackets, api.CheckOverlay, api.CheckRelay), failed("b", "a", api.CheckRelay),
+		), []string{"a packets"}},
+		"a firewall closes two ports": {failed("a", "b", api.CheckMesh, api.CheckRelay), []string{"a mesh", "a relay"}},
+	} {
+		ev := &Evidence{Network: c.checks}
+		for _, node := range []string{"a", "b", "c"} {
+			ev.Nodes = append(ev.Nodes, &api.Node{Name: node, Status: api.NodeUp, Facts: &api.NodeFacts{}})
+		}
+		var got []string
+		ev.examineNetworks(func(f Finding) { got = append(got, f.Subject.ID+" "+f.part) })
+		require.Equal(t, c.want, got, name)
+	}
 }
