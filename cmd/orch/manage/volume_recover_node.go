@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
@@ -161,6 +162,9 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 		return err
 	}
 	o.printPlans(cmd, n.plans...)
+	if o.node == "" && n.hasSharedTarget() {
+		fmt.Fprintln(out, "If a node has no room for all of these, the later ones go to another node that has.")
+	}
 	for _, row := range n.replicas {
 		fmt.Fprintf(out, "Volume %s starts empty, and its service fills it from its other replicas.\n", row.Id)
 	}
@@ -227,27 +231,54 @@ func (n *nodeRecovery) start(ctx context.Context, client clients.Cluster, out io
 	// An archive that was lost with its database comes last, and the cluster chooses its node again. Only then does it
 	// know where the database goes, and can keep the two apart.
 	var first, archives []int
-	for i, plan := range n.plans {
-		if n.replaysFrom(n.requests[i].Volume) {
+	for i, request := range n.requests {
+		if n.replaysFrom(request.Volume) {
 			archives = append(archives, i)
 		} else {
-			n.requests[i].Node = plan.Move.To
 			first = append(first, i)
 		}
 	}
 	var started []*api.VolumeRestore
 	for _, i := range slices.Concat(first, archives) {
-		restore, err := startPlan(ctx, client, n.requests[i], n.plans[i])
+		request, planned := n.requests[i], n.plans[i].Move.To
+		kind := "Volume"
+		if slices.Contains(archives, i) {
+			kind = "The archive"
+		} else if request.Node == "" && canRecoverOn(ctx, client, request, planned) {
+			// Each plan was made as if it were the only one, so those that have started may have taken its room.
+			request.Node = planned
+		}
+		restore, err := startPlan(ctx, client, request, n.plans[i])
 		if err != nil {
 			n.noteError(err)
 			continue
 		}
-		if node := restore.Move.To; node != n.plans[i].Move.To {
-			fmt.Fprintf(out, "The archive %s goes to %s instead.\n", n.requests[i].Volume, node)
+		if restore.Move.To != planned {
+			fmt.Fprintf(out, "%s %s goes to %s instead.\n", kind, request.Volume, restore.Move.To)
 		}
 		started = append(started, restore)
 	}
 	return started
+}
+
+// canRecoverOn reports whether the cluster would accept a recovery for a node.
+func canRecoverOn(ctx context.Context, client clients.Cluster, request *api.RestoreVolumeRequest, node string) bool {
+	request = proto.CloneOf(request)
+	request.Node = node
+	_, err := clients.Call(ctx, client.PlanVolumeRestore, request)
+	return err == nil
+}
+
+// hasSharedTarget reports whether several plans are for one node.
+func (n *nodeRecovery) hasSharedTarget() bool {
+	isTarget := map[string]bool{}
+	for _, plan := range n.plans {
+		if isTarget[plan.Move.To] {
+			return true
+		}
+		isTarget[plan.Move.To] = true
+	}
+	return false
 }
 
 // replaysFirst returns recoveries in the order in which to follow them. A replay may need a second plan, and the tasks
