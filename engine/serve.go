@@ -73,7 +73,7 @@ func (e *Engine) routeRequests(local http.Handler, exporter *metrics.Exporter) h
 	// All other requests are forwarded to the leader.
 	toLeader := &leaderproxy.Forwarder{
 		Local: e.authorized(local), Leads: e.serving.Load, Leader: e.Member.OtherLeader, Why: e.Member.WhyNoLeader,
-		Stalled: e.Member.IsStalled, Transport: e.peers, Logger: e.cfg.Logger,
+		Stalled: e.Member.IsStalled, CutOff: e.Member.IsCutOff, NodeID: e.id, Transport: e.peers, Logger: e.cfg.Logger,
 	}
 	mux.Handle("/", toLeader)
 	e.changes.Next = toLeader

@@ -79,6 +79,7 @@ type InfoResponse struct {
 	ClockDoubt    string               `protobuf:"bytes,13,opt,name=clock_doubt,json=clockDoubt,proto3" json:"clock_doubt,omitempty"` // why this engine doubts its clock, so that nothing expires; empty: it doesn't
 	Stacks        []string             `protobuf:"bytes,14,rep,name=stacks,proto3" json:"stacks,omitempty"`                           // patterns of the stacks that the caller is limited to; none: it isn't limited
 	MaxTtl        *durationpb.Duration `protobuf:"bytes,15,opt,name=max_ttl,json=maxTtl,proto3" json:"max_ttl,omitempty"`             // the caller's stacks need a ttl of at most this; unset: they need none
+	CutOff        bool                 `protobuf:"varint,16,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`            // `leader` is empty, but other engines have one, which this engine is cut off from; see `reason`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -218,6 +219,13 @@ func (x *InfoResponse) GetMaxTtl() *durationpb.Duration {
 	return nil
 }
 
+func (x *InfoResponse) GetCutOff() bool {
+	if x != nil {
+		return x.CutOff
+	}
+	return false
+}
+
 // EngineStatus is the status of an engine: a raft voter or one that will become one.
 type EngineStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -229,7 +237,8 @@ type EngineStatus struct {
 	Version       string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
 	Heard         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=heard,proto3" json:"heard,omitempty"` // when it last announced itself
 	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"` // what is wrong with its log, until it votes again
+	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"`    // what is wrong with its log, until it votes again
+	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"` // name of the engine that forwards its announcements; empty: they come directly, or not at all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +332,13 @@ func (x *EngineStatus) GetReason() string {
 func (x *EngineStatus) GetDamage() string {
 	if x != nil {
 		return x.Damage
+	}
+	return ""
+}
+
+func (x *EngineStatus) GetThrough() string {
+	if x != nil {
+		return x.Through
 	}
 	return ""
 }
@@ -12610,7 +12626,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x14engine/api/tag.proto\x1a\x1dengine/api/usage_report.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
-	"\vInfoRequest\"\xfc\x03\n" +
+	"\vInfoRequest\"\x95\x04\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x18\n" +
@@ -12628,7 +12644,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vclock_doubt\x18\r \x01(\tR\n" +
 	"clockDoubt\x12\x16\n" +
 	"\x06stacks\x18\x0e \x03(\tR\x06stacks\x122\n" +
-	"\amax_ttl\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\x06maxTtl\"\x81\x02\n" +
+	"\amax_ttl\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\x06maxTtl\x12\x17\n" +
+	"\acut_off\x18\x10 \x01(\bR\x06cutOff\"\x9b\x02\n" +
 	"\fEngineStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -12638,7 +12655,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x120\n" +
 	"\x05heard\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05heard\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
-	"\x06damage\x18\t \x01(\tR\x06damage\"\x94\x02\n" +
+	"\x06damage\x18\t \x01(\tR\x06damage\x12\x18\n" +
+	"\athrough\x18\n" +
+	" \x01(\tR\athrough\"\x94\x02\n" +
 	"\vPlanRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +

@@ -9,6 +9,9 @@ const (
 	// StaleHeader of a response is the reason why it may be stale: the engine answered from its own
 	// state, as there was no leader.
 	StaleHeader = "Orch-Stale"
+	// CutOffHeader of a response is the node id of an engine that is cut off from the cluster's leader. That engine has
+	// changed nothing: it has refused the request, or answered from its own state. So a client may ask another one.
+	CutOffHeader = "Orch-Cut-Off"
 	// EngineHeader of a response to an operator has a value for each engine: its node id, name and address, separated
 	// by spaces.
 	EngineHeader = "Orch-Engine"

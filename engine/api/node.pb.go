@@ -351,6 +351,7 @@ type AnnounceRequest struct {
 	ClockAhead    *durationpb.Duration   `protobuf:"bytes,7,opt,name=clock_ahead,json=clockAhead,proto3" json:"clock_ahead,omitempty"` // lower bound of its clock's lead over the leader's
 	Rejoining     bool                   `protobuf:"varint,8,opt,name=rejoining,proto3" json:"rejoining,omitempty"`                    // it has replaced a damaged log, and must not vote yet
 	Repaired      string                 `protobuf:"bytes,9,opt,name=repaired,proto3" json:"repaired,omitempty"`                       // damage that it has recently repaired by itself
+	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"`                        // the leader fills it in: name of the engine that has forwarded this, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -448,10 +449,19 @@ func (x *AnnounceRequest) GetRepaired() string {
 	return ""
 }
 
+func (x *AnnounceRequest) GetThrough() string {
+	if x != nil {
+		return x.Through
+	}
+	return ""
+}
+
 type AnnounceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Membership    *Membership            `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"` // without a certificate
 	Now           *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=now,proto3" json:"now,omitempty"`               // the leader's clock
+	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`         // its name
+	Through       string                 `protobuf:"bytes,4,opt,name=through,proto3" json:"through,omitempty"`       // as in AnnounceRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +508,20 @@ func (x *AnnounceResponse) GetNow() *timestamppb.Timestamp {
 		return x.Now
 	}
 	return nil
+}
+
+func (x *AnnounceResponse) GetLeader() string {
+	if x != nil {
+		return x.Leader
+	}
+	return ""
+}
+
+func (x *AnnounceResponse) GetThrough() string {
+	if x != nil {
+		return x.Through
+	}
+	return ""
 }
 
 type RejoinRequest struct {
@@ -1326,7 +1350,7 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xb1\x02\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xd1\x02\n" +
 	"\x0fAnnounceRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -1338,12 +1362,16 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\vclock_ahead\x18\a \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"clockAhead\x12\"\n" +
 	"\trejoining\x18\b \x01(\bB\x04\x88\xb5\x18\vR\trejoining\x12 \n" +
-	"\brepaired\x18\t \x01(\tB\x04\x88\xb5\x18\vR\brepaired\"u\n" +
+	"\brepaired\x18\t \x01(\tB\x04\x88\xb5\x18\vR\brepaired\x12\x1e\n" +
+	"\athrough\x18\n" +
+	" \x01(\tB\x04\x88\xb5\x18\x0eR\athrough\"\xb3\x01\n" +
 	"\x10AnnounceResponse\x123\n" +
 	"\n" +
 	"membership\x18\x01 \x01(\v2\x13.orch.v1.MembershipR\n" +
 	"membership\x12,\n" +
-	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\"-\n" +
+	"\x03now\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x1c\n" +
+	"\x06leader\x18\x03 \x01(\tB\x04\x88\xb5\x18\x0eR\x06leader\x12\x1e\n" +
+	"\athrough\x18\x04 \x01(\tB\x04\x88\xb5\x18\x0eR\athrough\"-\n" +
 	"\rRejoinRequest\x12\x1c\n" +
 	"\x06damage\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x06damage\"m\n" +
 	"\x0eRejoinResponse\x12\x1a\n" +

@@ -92,6 +92,7 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 	m := a.member
 	// The leader sends nothing. The loop Lead records its announcement, and its own state has the membership.
 	if m.Store.Leads() {
+		m.noteContact(nil)
 		m.Wallet.SetLeaderTime(time.Now()) // it no longer goes by a former leader's clock
 		if !m.isLoaded() {
 			// The state may be from before this host's promotion. Told that it is a worker, it would delete its log.
@@ -106,8 +107,10 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 	sent := time.Now()
 	r, err := a.others.connectTo(m.OtherLeader()).Announce(ctx, connect.NewRequest(request))
 	if err != nil {
+		m.noteContact(nil)
 		return nil, err
 	}
+	m.noteContact(r.Msg)
 	if r.Msg.Now != nil { // older engines don't send it
 		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime()) // certificates are judged by the clock that has dated them
 		// Round(0) drops the monotonic readings, as wall clocks are compared.

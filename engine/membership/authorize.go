@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -57,7 +58,7 @@ func (m *Member) Authorize(r *http.Request) error {
 func (m *Member) notLoadedError(caller ca.Identity) error {
 	switch {
 	case m.IsStalled(): // there is a new leader, but it can't commit
-		return connect.NewError(connect.CodeUnavailable, errors.New(m.WhyNoLeader()))
+		return connect.NewError(connect.CodeUnavailable, errors.New(m.WhyNoLeader(caller)))
 	case m.hasLeader():
 		loading := connect.NewError(connect.CodeUnavailable, errors.New("the engine is still reading its log"))
 		loading.Meta().Set(api.ReasonHeader, api.ReasonAgain)
@@ -67,7 +68,7 @@ func (m *Member) notLoadedError(caller ca.Identity) error {
 	if caller.Verified { // strangers don't get the engines' names and addresses
 		why += m.missingEngines()
 	}
-	refusal := connect.NewError(connect.CodeUnavailable, errors.New(why))
+	refusal := connect.NewError(connect.CodeUnavailable, errors.New(cmp.Or(m.whyCutOff(caller), why)))
 	refusal.Meta().Set(api.ReasonHeader, api.ReasonNoQuorum)
 	return refusal
 }

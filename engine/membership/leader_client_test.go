@@ -41,14 +41,22 @@ func TestAnnouncementsFollowTheLeader(t *testing.T) {
 		addresses[name] = server.Listener.Addr().String()
 	}
 
-	// Only the leader is listed, so that no other engine can win the race for a new connection.
-	var leader string
-	client := &leaderClient{addresses: func() []string { return []string{leader} }, config: wallet.Client(ca.ProtoHTTP)}
+	// Only one engine is listed, so that no other can win the race for a new connection.
+	var listed string
+	client := &leaderClient{addresses: func() []string { return []string{listed} }, config: wallet.Client(ca.ProtoHTTP)}
 	defer client.disconnect()
-	for _, name := range []string{"old", "new"} {
-		leader = addresses[name]
-		r, err := client.connectTo(leader).Announce(t.Context(), connect.NewRequest(&api.AnnounceRequest{}))
+	announce := func(leader, reachable string) {
+		t.Helper()
+		listed = addresses[reachable]
+		r, err := client.connectTo(addresses[leader]).Announce(t.Context(), connect.NewRequest(&api.AnnounceRequest{}))
 		require.NoError(t, err)
-		require.Equal(t, name, r.Msg.Membership.Name)
+		require.Equal(t, reachable, r.Msg.Membership.Name)
 	}
+	announce("old", "old")
+	announce("new", "new")
+
+	// The path to the leader breaks, and is repaired.
+	client.disconnect()
+	announce("", "old")
+	announce("new", "new")
 }

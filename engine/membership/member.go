@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -48,6 +49,7 @@ type Member struct {
 	Changed func(*api.Membership)
 
 	announcements announcements
+	contact       atomic.Pointer[quorum.Contact] // nil: none; only the loop announce writes it
 	damages       damages
 	changing      sync.Mutex  // held while the leader decides on a change of raft's servers and makes it
 	failed        wake.Signal // wakes watchFitness

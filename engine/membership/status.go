@@ -81,6 +81,9 @@ func (m *Member) describeAnnouncement(s *api.EngineStatus) {
 		s.Version = a.Version
 		s.Heard = timestamppb.New(a.at)
 	}
+	if a := m.announcements.recent(s.NodeId); a != nil {
+		s.Through = a.Through
+	}
 	if s.State == api.EngineVoter && !m.announcements.isPresumedUp(s.NodeId) {
 		s.State, s.Reason = api.EngineUnreachable, "no recent announcement"
 	}
@@ -92,10 +95,13 @@ const stalledAfter = 5 * time.Second
 // IsStalled reports whether a new leader has committed nothing for so long that requests stop waiting for it.
 func (m *Member) IsStalled() bool { return m.Store.Stalled() >= stalledAfter }
 
-// WhyNoLeader returns why no leader serves requests.
-func (m *Member) WhyNoLeader() string {
+// WhyNoLeader tells a caller why no leader serves its request.
+func (m *Member) WhyNoLeader(caller ca.Identity) string {
 	if m.IsStalled() {
 		return "the new leader has not been able to commit anything yet: `orch doctor`"
+	}
+	if why := m.whyCutOff(caller); why != "" {
+		return why
 	}
 	return "no leader: " + m.whyNoQuorum()
 }
@@ -108,7 +114,9 @@ func (m *Member) whyNoQuorum() string {
 func (m *Member) Condition(info *api.InfoResponse) {
 	info.ClockDoubt = m.Clock.Doubt()
 	if info.Leader == "" {
-		info.Reason = m.whyNoQuorum()
+		whyCutOff := m.whyCutOff(anyOperator)
+		info.CutOff = whyCutOff != ""
+		info.Reason = cmp.Or(whyCutOff, m.whyNoQuorum())
 	}
 	if d := m.Store.Stalled(); d > 0 {
 		info.CommitStall = durationpb.New(d)
@@ -120,7 +128,7 @@ func (m *Member) NoQuorum() string {
 	if m.hasLeader() || time.Since(m.Opened) < electionTimeout {
 		return ""
 	}
-	return m.whyNoQuorum() + m.missingEngines()
+	return cmp.Or(m.whyCutOff(anyOperator), m.whyNoQuorum()+m.missingEngines())
 }
 
 // missingEngines returns the advice to start the other engines, to be appended to whyNoQuorum, or "" if there are none.

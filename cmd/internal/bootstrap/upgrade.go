@@ -166,6 +166,9 @@ func (r *run) waitForEngines(ctx context.Context, c Cluster) (info *api.InfoResp
 
 // checkEngines returns why no engine can restart now, or nil.
 func checkEngines(info *api.InfoResponse) error {
+	if info.CutOff {
+		return errors.New(info.Reason)
+	}
 	if info.Leader == "" {
 		return fmt.Errorf("the cluster has no leader%s", colon(info.Reason))
 	}

@@ -105,6 +105,11 @@ func whyNoDaemon(dir string) error {
 	return ErrNoCluster
 }
 
+// IsCutOff reports whether an engine has refused a request because it is cut off from the cluster's leader.
+func IsCutOff(refusal *connect.Error) bool {
+	return refusal.Code() == connect.CodeUnavailable && refusal.Meta().Get(api.CutOffHeader) != ""
+}
+
 // Explain returns the message of an error, without the prefixes that the RPC library adds.
 func Explain(err error) string {
 	if silence, ok := errors.AsType[*enginepool.SilenceError](err); ok {
@@ -117,6 +122,9 @@ func Explain(err error) string {
 		message, isCutOff := strings.CutPrefix(c.Message(), "protocol error: incomplete envelope: ")
 		if c.Code() == connect.CodeUnimplemented {
 			return "this needs a newer orch on the cluster's engines: run `orch upgrade HOSTS`"
+		}
+		if IsCutOff(c) { // the cluster does answer, though not through this engine
+			return message + "; check the network between this engine and the leader, or use another engine"
 		}
 		isConnectionLost := isCutOff && !connect.IsWireError(err) // a wire error is one that an engine has sent
 		if c.Code() == connect.CodeUnavailable || isConnectionLost {

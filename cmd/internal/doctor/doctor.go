@@ -64,7 +64,8 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 	}
 	if refusal, ok := errors.AsType[*connect.Error](err); ok && apiconnect.ReasonOf(err) == api.ReasonNoQuorum {
 		// A lost quorum is a finding, not a failure of the examination.
-		p = &problem.Evidence{Now: time.Now(), Info: &api.InfoResponse{Reason: refusal.Message()}}
+		info := &api.InfoResponse{Reason: refusal.Message(), CutOff: clients.IsCutOff(refusal)}
+		p = &problem.Evidence{Now: time.Now(), Info: info}
 	} else if err != nil {
 		return nil, err
 	}

@@ -35,8 +35,11 @@ func (s *clusterState) warning() string {
 	if s.problem != "" || s.info == nil || s.info.Leader != "" {
 		return s.problem
 	}
-	return strings.TrimSpace("The cluster has no leader: this page shows the last known state, and changes are not " +
-		"possible. " + asSentence(term.Line(s.info.Reason)))
+	const consequence = "this page shows the last known state, and changes are not possible."
+	if s.info.CutOff {
+		return "This engine is cut off from the leader: " + consequence
+	}
+	return strings.TrimSpace("The cluster has no leader: " + consequence + " " + asSentence(term.Line(s.info.Reason)))
 }
 
 // nodeHistoryRequest returns a request for the last hour of the nodes. The API can't leave out the histories of all

@@ -72,7 +72,9 @@ func printClusterStatus(cmd *cobra.Command, client clients.Cluster) error {
 		return err
 	}
 	name := info.Cluster.GetName()
-	if info.Leader == "" {
+	if info.CutOff {
+		name += " has a leader, but this engine is cut off from it, so the following may be outdated; see `orch doctor`"
+	} else if info.Leader == "" {
 		name += " has no leader, so the following may be outdated; see `orch doctor`"
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Cluster  %s\nQuorum   %s\nNodes    %s\n\n",

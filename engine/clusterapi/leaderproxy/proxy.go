@@ -30,8 +30,12 @@ type Forwarder struct {
 	Stalled func() bool
 	// Leader returns the leader's address if that is another engine, or "".
 	Leader func() string
-	// Why returns the reason why no engine leads, for operators.
-	Why func() string
+	// Why tells a caller why this engine has no leader.
+	Why func(caller ca.Identity) string
+	// CutOff, if set, reports whether other engines are known to have a leader that this one is cut off from.
+	CutOff func() bool
+	// NodeID identifies this engine in api.CutOffHeader.
+	NodeID string
 	// Transport sends requests to other engines with this engine's certificate.
 	Transport http.RoundTripper
 	Logger    *slog.Logger
@@ -115,11 +119,17 @@ func (f *Forwarder) serveThroughLeader(w http.ResponseWriter, r *http.Request) {
 
 // serveWithoutLeader answers a request from this engine's state if its method allows that, and fails it otherwise.
 func (f *Forwarder) serveWithoutLeader(w http.ResponseWriter, r *http.Request) {
+	caller := ca.From(r.Context())
+	// The header lets clients repeat the request. That is safe, because a change that may have reached a leader has
+	// failed before it gets here.
+	if f.CutOff != nil && f.CutOff() && caller.Verified {
+		w.Header().Set(api.CutOffHeader, f.NodeID)
+	}
 	if !allowsStale(r) {
-		f.fail(w, r, f.Why())
+		f.fail(w, r, f.Why(caller))
 		return
 	}
-	w.Header().Set(api.StaleHeader, f.Why())
+	w.Header().Set(api.StaleHeader, f.Why(caller))
 	f.Local.ServeHTTP(w, r)
 }
 

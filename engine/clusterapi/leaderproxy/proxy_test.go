@@ -52,7 +52,8 @@ func TestLeaderThatIsNotReached(t *testing.T) {
 func TestLeaderThatCannotCommit(t *testing.T) {
 	const why = "nothing is committed"
 	f := &leaderproxy.Forwarder{
-		Leads: func() bool { return false }, Stalled: func() bool { return true }, Why: func() string { return why },
+		Leads: func() bool { return false }, Stalled: func() bool { return true },
+		Why: func(ca.Identity) string { return why },
 		Local: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprint(w, "served")
 		}),
@@ -66,6 +67,42 @@ func TestLeaderThatCannotCommit(t *testing.T) {
 		if got := w.Body.String() + w.Header().Get(api.StaleHeader); !strings.Contains(got, want) {
 			t.Errorf("%s: %q", method, got)
 		}
+	}
+}
+
+// reset is an engine whose connection breaks after a request was sent.
+type reset struct{}
+
+func (reset) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, &net.OpError{Op: "read", Net: "tcp", Err: errors.New("connection reset")}
+}
+
+func TestACutOffEngineOnlyInvitesARepeatIfItHasChangedNothing(t *testing.T) {
+	const read, change = apiconnect.ClusterServiceInfoProcedure, apiconnect.ClusterServiceRunJobProcedure
+	for name, test := range map[string]struct {
+		method, leader string
+		isCutOff       bool
+		want           string
+	}{
+		"a stale response":       {read, "", true, "n2-id"},
+		"a refused change":       {change, "", true, "n2-id"},
+		"a change that was sent": {change, "10.0.0.1:4747", true, ""},
+		"no engine has a leader": {change, "", false, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &leaderproxy.Forwarder{
+				Leads: func() bool { return false }, Leader: func() string { return test.leader },
+				Why: func(ca.Identity) string { return "why" }, CutOff: func() bool { return test.isCutOff },
+				NodeID: "n2-id", Local: http.NotFoundHandler(), Transport: reset{},
+				Logger: slog.New(slog.DiscardHandler),
+			}
+			ctx := ca.With(t.Context(), ca.Identity{Role: ca.Operator, Verified: true})
+			w := httptest.NewRecorder()
+			f.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, test.method, strings.NewReader("{}")))
+			if got := w.Header().Get(api.CutOffHeader); got != test.want {
+				t.Errorf("%s: the header is %q, want %q", name, got, test.want)
+			}
+		})
 	}
 }
 

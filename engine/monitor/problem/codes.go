@@ -14,6 +14,7 @@ type Code string
 // The codes, by subject.
 const (
 	CodeNoLeader         Code = "no_leader"
+	CodeEngineCutOff     Code = "engine_cut_off"
 	CodeCommitsStalled   Code = "commits_stalled"
 	CodeMixedVersions    Code = "mixed_versions"
 	CodeNetworkUnchecked Code = "network_unchecked"

@@ -99,8 +99,13 @@ func (ev *Evidence) examineWebhooks(add func(Finding)) {
 	}
 }
 
-// NoLeader returns the finding about a cluster that has no leader.
+// NoLeader returns the finding for an engine that has answered without a leader.
 func NoLeader(info *api.InfoResponse) Finding {
+	if info.CutOff {
+		advice := "check the network between this engine and the leader, on both hosts; " +
+			"to see the cluster's current state, run `orch doctor` on another engine's host"
+		return subject(KindCluster, "").finding(CodeEngineCutOff, info.Reason, advice).critical()
+	}
 	problem := "it has no leader: " + cmp.Or(info.Reason, "the reason isn't known")
 	advice := "start the engines that are down; if they run, the one that has answered may only be cut off from the " +
 		"leader, so run `orch doctor` on another engine's host, and check the network between them; " +

@@ -72,6 +72,16 @@ func TestADeletedBinaryIsANote(t *testing.T) {
 	require.Contains(t, all[0].Problem, "its binary is gone: /usr/local/bin/orch")
 }
 
+func TestAnEngineThatIsCutOffDoesNotReportALostQuorum(t *testing.T) {
+	ev := healthy()
+	ev.Info.Leader, ev.Info.CutOff, ev.Info.Reason = "", true, "a leads the cluster"
+	all := ev.Examine()
+	require.Len(t, all, 1)
+	require.Equal(t, CodeEngineCutOff, all[0].Code)
+	require.Equal(t, "a leads the cluster", all[0].Problem)
+	require.NotContains(t, all[0].Advice, "recover")
+}
+
 // Each fault is found once, and nothing else.
 func TestDoctor(t *testing.T) {
 	if all := healthy().Examine(); len(all) > 0 {
