@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -100,12 +101,23 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 		}
 		return enroll.Membership(m.Store.View(), m.ID), nil
 	}
+	var watch sync.WaitGroup
+	defer watch.Wait()
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
+	leader := m.OtherLeader()
+	if leader != "" {
+		// If the path to the leader breaks, the request hangs. Until the next one has gone through another engine, this
+		// one would report a lost quorum, so it gives up as soon as raft does.
+		watch.Go(func() {
+			_ = pollUntil(ctx, func() bool { return !m.hasLeader() }) // an error means that the request has ended
+			cancel()
+		})
+	}
 	request := m.announcement()
 	request.ClockAhead = durationpb.New(a.clockAhead)
 	sent := time.Now()
-	r, err := a.others.connectTo(m.OtherLeader()).Announce(ctx, connect.NewRequest(request))
+	r, err := a.others.connectTo(leader).Announce(ctx, connect.NewRequest(request))
 	if err != nil {
 		m.noteContact(nil)
 		return nil, err

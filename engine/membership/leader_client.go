@@ -15,7 +15,7 @@ type leaderClient struct {
 	addresses func() []string // of the other engines, the leader's first
 	config    *tls.Config
 
-	leader string // the address of the leader at the last call of connectTo
+	leader string // the address of the leader when pool was created
 	pool   *http.Client
 	nodes  apiconnect.NodeServiceClient
 }
@@ -24,11 +24,10 @@ type leaderClient struct {
 func (c *leaderClient) connectTo(leader string) apiconnect.NodeServiceClient {
 	// A pool stays with the engine that has answered last. A former leader would go on forwarding the requests, and
 	// they would fail whenever it restarts or hangs. A new pool tries the new leader first.
-	// That also applies to a leader that is back after this engine was cut off from it.
-	hasNewLeader := leader != "" && leader != c.leader
-	c.leader = leader
-	if c.pool == nil || hasNewLeader {
+	// Losing the leader counts as a change too, because the connection to it may hang while another engine reaches it.
+	if c.pool == nil || leader != c.leader {
 		c.disconnect()
+		c.leader = leader
 		c.pool = enginepool.New(c.addresses, c.config)
 		c.nodes = apiconnect.NewNodeServiceClient(c.pool, enginepool.URL, connect.WithGRPC())
 	}

@@ -56,7 +56,6 @@ func TestAnnouncementsFollowTheLeader(t *testing.T) {
 	announce("new", "new")
 
 	// The path to the leader breaks, and is repaired.
-	client.disconnect()
 	announce("", "old")
 	announce("new", "new")
 }
