@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"sync"
@@ -59,7 +60,7 @@ func dialSaved(name string, c *Context) (Cluster, *renewer, error) {
 		return nil, nil, fmt.Errorf("cannot use context %q: %w", name, err)
 	}
 	engines := &knownEngines{context: name, key: c.Key, all: creds.Engines}
-	h := enginepool.New(engines.addresses, wallet.Client(ca.ProtoHTTP))
+	h := &http.Client{Transport: newDetour(engines, wallet.Client(ca.ProtoHTTP))}
 	options := connect.WithClientOptions(connect.WithInterceptors(engines.interceptor()), ClientOptions())
 	r := &renewer{name: name, saved: c, engines: engines, key: key, wallet: wallet, http: h}
 	// The renewer's own requests bypass it. They are sent under its lock, which its interceptor would wait for.
