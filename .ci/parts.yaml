@@ -56,6 +56,17 @@
     - cmd/e2e/hosts/sleep_test.go
 
 - target: test-hosts
+  run: [EngineCutOff]
+  time: 1m
+  paths:
+    - agent/dataplane/arp.go
+    - engine/clusterapi/leaderproxy
+    - engine/membership/*.go
+    - engine/monitor/problem/cut_off.go
+    - cmd/internal/clients/detour.go
+    - cmd/e2e/hosts/cut_off_test.go
+
+- target: test-hosts
   run: [PathToTheOutside, PathToTheOwnHost, DivertedPort, LimitsOfTasks, OverdueJob]
   time: 3m
   paths:

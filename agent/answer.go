@@ -18,7 +18,8 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		}
 		return &api.Answer{Traffic: sum}
 	case *api.Ask_Check:
-		return &api.Answer{Findings: a.plane.Check(ctx, k.Check)}
+		checks := a.plane.Check(ctx, k.Check)
+		return &api.Answer{Findings: append(checks, a.plane.CheckARP(checks)...)}
 	case *api.Ask_Image:
 		return &api.Answer{Image: a.docker.Resolve(ctx, k.Image)}
 	case *api.Ask_Tag:

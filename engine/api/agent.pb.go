@@ -5437,7 +5437,7 @@ type Finding struct {
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // name of the node that checked
 	Peer  string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"` // name of the other node, if the check involves one
 	// node | clock | relay | mesh | packets | networks | names | ports | dns | overlay | firewall | outside | resolvers
-	// | links
+	// | links | arp | path
 	What string `protobuf:"bytes,3,opt,name=what,proto3" json:"what,omitempty"`
 	Ok   bool   `protobuf:"varint,4,opt,name=ok,proto3" json:"ok,omitempty"`
 	Text string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"` // the observation, or the problem and how to fix it

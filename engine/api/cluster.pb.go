@@ -238,7 +238,7 @@ type EngineStatus struct {
 	Heard         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=heard,proto3" json:"heard,omitempty"` // when it last announced itself
 	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"`    // what is wrong with its log, until it votes again
-	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"` // name of the engine that forwards its announcements; empty: they come directly, or not at all
+	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"` // name of the engine that has forwarded its announcements for some seconds, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -540,6 +540,8 @@ const (
 	CheckLinks     = "links"     // the devices and routes between tasks and their own node
 	CheckOutside   = "outside"   // the path from tasks to what lies beyond their node
 	CheckResolvers = "resolvers" // the host's DNS servers, which resolve all other names for tasks
+	CheckARP       = "arp"       // the host's permanent ARP entry for a node that it doesn't reach
+	CheckPath      = "path"      // between the leader and a node that is down, although others reach it
 )
 
 // Streams of a task's output.

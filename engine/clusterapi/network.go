@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -90,7 +91,21 @@ func (s *Server) CheckNetworks(
 		})
 	}
 	work.Wait()
+	checks := slices.Concat(all...)
+	for i, n := range nodes {
+		if path := s.brokenPathTo(v, n, checks); path != nil {
+			all[i] = append(all[i], path)
+		}
+	}
 	return connect.NewResponse(&api.CheckNetworksResponse{Findings: slices.Concat(all...)}), nil
+}
+
+// brokenPathTo returns a failed check if a node is down only because it is cut off from this engine, which leads.
+func (s *Server) brokenPathTo(v state.View, n *api.Node, checks []*api.Finding) *api.Finding {
+	if n.Status != api.NodeDown {
+		return nil
+	}
+	return problem.BrokenPath(n.Name, v.Node(s.NodeID).GetName(), s.Engines.Engines(), checks)
 }
 
 // checkNetworksOn has one node check whether it reaches the others.

@@ -18,6 +18,30 @@ type announcements struct {
 type announcement struct {
 	*api.AnnounceRequest
 	at time.Time
+	// sameWaySince is when the engine's announcements began to arrive as this one did: directly, or through the same
+	// other engine.
+	sameWaySince time.Time
+}
+
+// detourAfter is how long announcements must have been forwarded before that says something about the network. An
+// engine that has just started sends them to any other, until it hears from the leader.
+const detourAfter = 5 * time.Second
+
+// lastingDetour returns the name of the engine that keeps forwarding these announcements, or "".
+func (a *announcement) lastingDetour() string {
+	if a.at.Sub(a.sameWaySince) < detourAfter {
+		return ""
+	}
+	return a.Through
+}
+
+// nextAnnouncement returns the record of a request. last is the engine's previous one, or nil.
+func nextAnnouncement(last *announcement, r *api.AnnounceRequest, now time.Time) *announcement {
+	next := &announcement{AnnounceRequest: r, at: now, sameWaySince: now}
+	if last != nil && last.Through == r.Through && now.Sub(last.at) < quorum.Fresh {
+		next.sameWaySince = last.sameWaySince
+	}
+	return next
 }
 
 // Elected forgets the announcements of earlier terms. It must be called whenever the leader's loops start.
@@ -91,5 +115,5 @@ func (m *Member) NoteAnnouncement(a *api.AnnounceRequest) {
 	if m.announcements.all == nil {
 		m.announcements.all = map[string]*announcement{}
 	}
-	m.announcements.all[a.NodeId] = &announcement{a, time.Now()}
+	m.announcements.all[a.NodeId] = nextAnnouncement(m.announcements.all[a.NodeId], a, time.Now())
 }

@@ -82,7 +82,7 @@ func (m *Member) describeAnnouncement(s *api.EngineStatus) {
 		s.Heard = timestamppb.New(a.at)
 	}
 	if a := m.announcements.recent(s.NodeId); a != nil {
-		s.Through = a.Through
+		s.Through = a.lastingDetour()
 	}
 	if s.State == api.EngineVoter && !m.announcements.isPresumedUp(s.NodeId) {
 		s.State, s.Reason = api.EngineUnreachable, "no recent announcement"

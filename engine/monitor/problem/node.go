@@ -32,8 +32,7 @@ func NodeDown(n *api.Node, now time.Time) Finding {
 
 // outageOfNode returns the finding about a node that is down, with the advice that brings it back.
 func outageOfNode(n *api.Node, now time.Time) Finding {
-	problem := "it has been down for " + span.Coarse(now.Sub(n.StatusSince.AsTime())) +
-		", because it stopped sending heartbeats"
+	problem := downFor(n, now) + ", because it stopped sending heartbeats"
 	advice := restartAdvice
 	if n.Availability == api.NodeDrain {
 		problem += "; it is drained"
@@ -43,6 +42,10 @@ func outageOfNode(n *api.Node, now time.Time) Finding {
 		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
 }
 
+func downFor(n *api.Node, now time.Time) string {
+	return "it has been down for " + span.Coarse(now.Sub(n.StatusSince.AsTime()))
+}
+
 // nodeDown returns the finding about a node that is down, without its consequences. No other finding says how to give
 // up the node's volumes, and this one only does once the node has been down for longer than a reboot takes.
 func (ev *Evidence) nodeDown(n *api.Node) Finding {
@@ -50,10 +53,21 @@ func (ev *Evidence) nodeDown(n *api.Node) Finding {
 	if ev.Info.GetLeader() == "" {
 		return f // the cluster accepts no command
 	}
-	// Only the leader gets heartbeats, so it can't tell a dead host from a broken path between the two.
-	if leader := ev.leaderName(); leader != "" && n.Availability != api.NodeDrain {
-		f.Advice += fmt.Sprintf("; if orch runs there, check the network between %s and the leader %s, on both hosts",
-			n.Name, leader)
+	leader := ev.leaderName()
+	checkPath := fmt.Sprintf("check the network between %s and the leader %s, on both hosts", n.Name, leader)
+	if path := ev.brokenPathTo(n); path != nil {
+		// The host is up, so it needs no restart, and giving up its volumes would lose data for no reason.
+		f.Problem = downFor(n, ev.Now) + ", because its heartbeats don't arrive: " + path.Text
+		f.Advice = checkPath
+		if n.Availability == api.NodeDrain {
+			f.Problem += "; it is drained"
+		}
+		f.Group = path.Text // the evidence doesn't apply to other nodes that are down
+		return f
+	}
+	// Only the leader gets heartbeats, so without other evidence it can't tell a dead host from a broken path.
+	if leader != "" && n.Availability != api.NodeDrain {
+		f.Advice += "; if orch runs there, " + checkPath
 	}
 	tried := ev.NodeAdvice[n.Id]
 	if len(tried.GetSteps()) > 0 {
