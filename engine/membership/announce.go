@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -92,6 +93,7 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 	m := a.member
 	// The leader sends nothing. The loop Lead records its announcement, and its own state has the membership.
 	if m.Store.Leads() {
+		m.noteContact(nil)
 		m.Wallet.SetLeaderTime(time.Now()) // it no longer goes by a former leader's clock
 		if !m.isLoaded() {
 			// The state may be from before this host's promotion. Told that it is a worker, it would delete its log.
@@ -99,15 +101,28 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 		}
 		return enroll.Membership(m.Store.View(), m.ID), nil
 	}
+	var watch sync.WaitGroup
+	defer watch.Wait()
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
+	leader := m.OtherLeader()
+	if leader != "" {
+		// If the path to the leader breaks, the request hangs. Until the next one has gone through another engine, this
+		// one would report a lost quorum, so it gives up as soon as raft does.
+		watch.Go(func() {
+			_ = pollUntil(ctx, func() bool { return !m.hasLeader() }) // an error means that the request has ended
+			cancel()
+		})
+	}
 	request := m.announcement()
 	request.ClockAhead = durationpb.New(a.clockAhead)
 	sent := time.Now()
-	r, err := a.others.connectTo(m.OtherLeader()).Announce(ctx, connect.NewRequest(request))
+	r, err := a.others.connectTo(leader).Announce(ctx, connect.NewRequest(request))
 	if err != nil {
+		m.noteContact(nil)
 		return nil, err
 	}
+	m.noteContact(r.Msg)
 	if r.Msg.Now != nil { // older engines don't send it
 		m.Wallet.SetLeaderTime(r.Msg.Now.AsTime()) // certificates are judged by the clock that has dated them
 		// Round(0) drops the monotonic readings, as wall clocks are compared.

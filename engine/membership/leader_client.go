@@ -24,8 +24,8 @@ type leaderClient struct {
 func (c *leaderClient) connectTo(leader string) apiconnect.NodeServiceClient {
 	// A pool stays with the engine that has answered last. A former leader would go on forwarding the requests, and
 	// they would fail whenever it restarts or hangs. A new pool tries the new leader first.
-	hasNewLeader := leader != "" && leader != c.leader
-	if c.pool == nil || hasNewLeader {
+	// Losing the leader counts as a change too, because the connection to it may hang while another engine reaches it.
+	if c.pool == nil || leader != c.leader {
 		c.disconnect()
 		c.leader = leader
 		c.pool = enginepool.New(c.addresses, c.config)
