@@ -99,7 +99,9 @@ func (h *announcements) forQuorum() map[string]quorum.Announcement {
 	defer h.mu.Unlock()
 	out := map[string]quorum.Announcement{}
 	for id, a := range h.all {
-		out[id] = quorum.Announcement{At: a.at, Address: a.Address, Applied: a.Applied, Rejoining: a.Rejoining}
+		out[id] = quorum.Announcement{
+			At: a.at, Address: a.Address, Applied: a.Applied, Rejoining: a.Rejoining, IsCutOff: a.lastingDetour() != "",
+		}
 	}
 	return out
 }

@@ -27,6 +27,9 @@ type Announcement struct {
 	Rejoining bool
 	// LacksImages means that the engine has yet to copy layers of images from the voters.
 	LacksImages bool
+	// IsCutOff means that its announcements keep arriving through another engine. Raft has no such detour, so the
+	// leader can't count on its vote.
+	IsCutOff bool
 }
 
 const (
@@ -75,7 +78,7 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 			return &Step{Action: Remove, ID: s.ID}
 		case fresh && a.Address != s.Address:
 			return &Step{Action: Move, ID: s.ID, Address: a.Address, Voter: s.Voter}
-		case fresh && !s.Voter && a.hasCaughtUp(applied):
+		case fresh && !s.Voter && !a.IsCutOff && a.hasCaughtUp(applied):
 			return &Step{Action: Promote, ID: s.ID, Address: s.Address, Voter: true}
 		}
 	}
@@ -127,7 +130,7 @@ func Removal(id string, nodes []*api.Node, servers []Server, announced map[strin
 func checkQuorum(voters []Server, announced map[string]Announcement, now time.Time) error {
 	reachable := 0
 	for _, s := range voters {
-		if _, fresh := lastAnnouncement(announced, s.ID, now); fresh {
+		if a, fresh := lastAnnouncement(announced, s.ID, now); fresh && !a.IsCutOff {
 			reachable++
 		}
 	}

@@ -59,6 +59,7 @@ func TestNext(t *testing.T) {
 		},
 		"and not before": {both, joining, behind, nil},
 		"nor with a new log that doesn't reach its removal": {both, joining, rejoining, nil},
+		"nor if it is cut off from the leader":              {both, joining, withCutOff("b", heard("a", "b")), nil},
 		"nor without the layers of images":                  {both, joining, copying, nil},
 		"a demoted one goes": {
 			[]*api.Node{engine("a"), agent("b")}, []quorum.Server{voter("a"), voter("b")},
@@ -80,6 +81,14 @@ func TestNext(t *testing.T) {
 	}
 }
 
+// withCutOff marks the announcement of one engine as having come through another.
+func withCutOff(id string, all map[string]quorum.Announcement) map[string]quorum.Announcement {
+	a := all[id]
+	a.IsCutOff = true
+	all[id] = a
+	return all
+}
+
 func TestRemoval(t *testing.T) {
 	three := []quorum.Server{voter("a"), voter("b"), voter("c")}
 	for name, tc := range map[string]struct {
@@ -91,6 +100,8 @@ func TestRemoval(t *testing.T) {
 		"one of three":                     {"a", three, heard("a", "b", "c"), true},
 		"the dead one of three":            {"c", three, heard("a", "b"), true},
 		"a live one while another is dead": {"a", three, heard("a", "b"), false},
+		"one while another is cut off":     {"c", three, withCutOff("b", heard("a", "b", "c")), false},
+		"the one that is cut off":          {"b", three, withCutOff("b", heard("a", "b", "c")), true},
 		"one of two":                       {"b", three[:2], heard("a", "b"), true},
 		"the live one of two":              {"b", three[:2], heard("b"), false},
 		"the last":                         {"a", three[:1], heard("a"), false},
