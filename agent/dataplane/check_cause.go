@@ -103,7 +103,8 @@ func (c circumstances) explain(err error) string {
 			"`orch cluster advertise` there; if a router forwards it, %s",
 			s.seen, peer.Address, strings.Join(peer.OwnAddresses, ", "), strings.TrimPrefix(s.advice, maybeFirewall))
 	case peer.GetSuspect():
-		return s.seen + ": it sends no heartbeats either: check that its host is up and connected, and that orch runs"
+		return s.seen + ": its heartbeats don't arrive either: check that its host is up, that orch runs there, " +
+			"and the network in between"
 	}
 	return err.Error()
 }

@@ -23,7 +23,7 @@ func TestFirewallsAreBlamedLast(t *testing.T) {
 	}{
 		"no other cause": {circumstances{peer: &api.EndpointNode{}}, timeout, "allow TCP", true},
 		"refused":        {circumstances{refused: true}, timeout, "don't accept each other", false},
-		"silent peer":    {circumstances{peer: &api.EndpointNode{Suspect: true}}, timeout, "it sends no", false},
+		"silent peer":    {circumstances{peer: &api.EndpointNode{Suspect: true}}, timeout, "heartbeats", false},
 		"lost address":   {circumstances{self: Address{Lost: true}, peer: moved}, timeout, "host no longer", false},
 		"moved peer":     {circumstances{peer: moved}, timeout, "it advertises 10.0.0.12, but its", true},
 		"no silence":     {circumstances{refused: true}, errors.New("too large"), "too large", false},

@@ -96,7 +96,7 @@ terminal or from standard input.`,
 			}
 			if s.NoQuorum {
 				return cli.Report(cmd, nil, "Node %s is unlocked. It is waiting for a quorum, so start or unlock the "+
-					"other engines, too.", s.Name)
+					"other engines, too. If they are running, see `orch doctor`.", s.Name)
 			}
 			return cli.Report(cmd, nil, "Node %s is unlocked.", s.Name)
 		}),
