@@ -335,3 +335,48 @@ func TestShortHangsDoNotExcuseALongOne(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOutageLastsWhileHalfOfTheRequestsFail(t *testing.T) {
+	for _, gap := range []time.Duration{time.Second / 2, time.Second / 10} {
+		for seed := range uint64(5) {
+			s := newSite(gap)
+			s.random = rand.New(rand.NewPCG(seed, 0))
+			s.send(200, ledger.Served)
+			s.send(10, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Served)
+			s.sendRandomly(int(3*time.Minute/gap), 0.45, ledger.Failed)
+			require.Len(t, s.symptoms, 1, "every %s, with seed %d", gap, seed)
+			s.send(30, ledger.Served)
+			require.Empty(t, s.symptoms)
+			require.Equal(t, 1, s.raised)
+		}
+	}
+}
+
+func TestAnOutageEndsOnceAsManyRequestsFailAsUsual(t *testing.T) {
+	for _, usual := range []float64{0.1, 0.4} {
+		s := newSite(time.Second / 2)
+		s.sendRandomly(300, usual, ledger.Failed)
+		s.send(50, ledger.Failed)
+		require.Len(t, s.symptoms, 1)
+		s.sendRandomly(120, usual, ledger.Failed)
+		require.Empty(t, s.symptoms, usual)
+	}
+}
+
+// A client alternates between reads and writes, in step with the two replicas, and the database refuses the writes.
+func TestFailuresThatMoveToAnotherTaskBecomeAnOutageOfTheVersion(t *testing.T) {
+	s := newSite(time.Second / 2)
+	s.tasks = 2
+	s.send(100, ledger.Served, ledger.Served)
+	s.send(30, ledger.Served, ledger.Failed)
+	require.Equal(t, "s/web.2#1", s.symptoms[0].Task)
+	for range 3 {
+		s.burst(1, ledger.Served) // another client's request
+		s.send(30, ledger.Served, ledger.Failed)
+		require.Len(t, s.symptoms, 1)
+		require.Empty(t, s.symptoms[0].Task)
+	}
+	s.send(30, ledger.Served)
+	require.Empty(t, s.symptoms)
+	require.Equal(t, 1, s.raised)
+}

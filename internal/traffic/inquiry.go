@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -31,12 +32,22 @@ func (q inquiry) findOutage(lastEndedAt time.Time) (episode, bool) {
 			continue
 		}
 		e.mayHavePolls = e.countsStalls && !q.hasHadNoPolls(s)
+		earlier := s.earlier.Sum()
+		e.wasReliable = share(earlier.Failures(), earlier.Decided()) < reliableShare
 		if !e.isOver(s.requests, q.now) {
 			e.since = s.requests[0].middle()
 			return e, true
 		}
 	}
 	return episode{}, false
+}
+
+// haveFailuresMoved reports whether the other tasks of a version have been failing since a task's last failure.
+func (q inquiry) haveFailuresMoved(e episode) bool {
+	lastFailureAt := e.counted(q.requests).lastFailureAt(q.now)
+	siblings := maps.Clone(q.tasks)
+	delete(siblings, q.task)
+	return e.failsTooOften(e.counted(siblings.Timeline().Since(lastFailureAt)).Sum())
 }
 
 // longestOutage returns the longest streak that is an outage. It shows best how many requests succeed even then.

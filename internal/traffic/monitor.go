@@ -49,15 +49,31 @@ func (m *Monitor) Next(versions map[string]Version, now time.Time) (all []Outage
 	for name, tasks := range versions {
 		q := inquiry{subject: subject{version: name}, history: history, tasks: tasks, polls: &m.polls, now: now}
 		q.requests, q.settledAt = timelines[name].settled(now)
+		all = append(all, m.followVersion(q)...)
+	}
+	return all
+}
+
+// followVersion returns the outage of a version, or else those of its tasks.
+func (m *Monitor) followVersion(ofVersion inquiry) (all []Outage) {
+	if outage, isFailing := m.follow(ofVersion); isFailing {
+		return []Outage{outage}
+	}
+	for _, task := range slices.Sorted(maps.Keys(ofVersion.tasks)) {
+		q := ofVersion
+		q.task = task
+		q.requests, q.settledAt = q.tasks[task].settled(q.now)
+		e, wasFailing := m.ongoing[q.subject]
 		if outage, isFailing := m.follow(q); isFailing {
 			all = append(all, outage)
 			continue
 		}
-		for task, requests := range tasks {
-			q.task = task
-			q.requests, q.settledAt = requests.settled(now)
-			if outage, isFailing := m.follow(q); isFailing {
-				all = append(all, outage)
+		// If only some kinds of requests fail, and clients send them in step with the turns of the tasks, one task
+		// gets them all until the turns shift. Its recovery then shows that the outage is the whole version's.
+		if wasFailing && q.haveFailuresMoved(e) {
+			m.ongoing[ofVersion.subject] = e
+			if outage, isFailing := m.follow(ofVersion); isFailing {
+				return []Outage{outage}
 			}
 		}
 	}

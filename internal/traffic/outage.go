@@ -16,6 +16,10 @@ const (
 	maxQuietTime = 24 * time.Hour
 	// recovered is the evidence that ends an outage in which some requests have always succeeded.
 	recovered = 1e5
+	// The failures of a reliable service have receded once they are at most recededShare of its requests. A service is
+	// reliable if less than reliableShare used to fail, so that its usual failures can't keep an outage going.
+	recededShare  = 1.0 / 4
+	reliableShare = 1.0 / 5
 )
 
 // Outage says that the clients of a version, or of one of its tasks, are failing.
@@ -31,6 +35,7 @@ type episode struct {
 	since        time.Time
 	countsStalls bool // errors alone haven't made it one
 	mayHavePolls bool // some of those stalls may be long polls
+	wasReliable  bool // few of the service's earlier requests had failed
 }
 
 // counted returns the requests that show whether clients fail, with one moment for each second. Refused attempts don't.
@@ -53,7 +58,9 @@ func (e episode) counted(requests Timeline) Timeline {
 
 // isOver reports whether an outage has ended, given its counted requests.
 func (e episode) isOver(requests Timeline, now time.Time) bool {
-	if requests.Sum().Failures() == 0 || requests.Sum().IsMostlyServed() {
+	sum := requests.Sum()
+	hasMostlyWorked := sum.IsMostlyServed() && !e.failsTooOften(sum)
+	if sum.Failures() == 0 || hasMostlyWorked {
 		return true // as when the requests that hung have been answered after all
 	}
 	quietSince := span.Later(requests.lastFailureAt(now), requests[len(requests)-1].At)
@@ -68,14 +75,17 @@ func (e episode) hasRecovered(requests Timeline) bool {
 	}
 	all := requests.Sum()
 	var latest Tally
-	for _, m := range slices.Backward(requests) {
+	for i, m := range slices.Backward(requests) {
 		latest.add(m.Tally)
-		if !e.isWorking(latest) {
+		if !e.isWorking(latest) || e.failsTooOften(latest) {
 			continue
 		}
 		earlierSuccesses := all.successes() - latest.successes()
 		if earlierSuccesses == 0 {
 			return true // nothing had worked, so one success is enough
+		}
+		if e.mustRecede() && mayStillFailHalf(latest, requests[i:].duration()) {
+			continue
 		}
 		luck := share(earlierSuccesses+1, all.Decided()-latest.Decided()+2)
 		if surprise(latest.successes(), latest.Decided(), luck) >= recovered {
@@ -83,6 +93,25 @@ func (e episode) hasRecovered(requests Timeline) bool {
 		}
 	}
 	return false
+}
+
+// mustRecede reports whether an outage lasts until few requests fail. Otherwise it is enough that most succeed, because
+// the service's usual failures or long polls would keep it going.
+func (e episode) mustRecede() bool { return e.wasReliable && !e.mayHavePolls }
+
+// failsTooOften reports whether so many of some requests have failed that the outage goes on, even if most succeed.
+func (e episode) failsTooOften(t Tally) bool {
+	return e.mustRecede() && share(t.Failures(), t.Decided()) > recededShare
+}
+
+// mayStillFailHalf reports whether the requests of some period may only have been lucky, in an outage that now fails
+// half of them. Compared with its beginning, in which more have failed, they would look like a recovery.
+func mayStillFailHalf(latest Tally, period time.Duration) bool {
+	evidence := surprise(latest.successes(), latest.Decided(), 0.5)
+	if period >= time.Minute {
+		return evidence < conclusive // a quiet site is seldom lucky, and would wait long for more requests
+	}
+	return evidence < recovered
 }
 
 func (e episode) isWorking(t Tally) bool {
