@@ -52,12 +52,15 @@ func (s *summary) failingTasksProblem(symptoms []*api.Symptom, nodes []string) *
 		sum(symptoms, (*api.Symptom).GetCount), sum(symptoms, (*api.Symptom).GetRequests),
 		prose.FirstFew(slots), prose.FirstFew(nodes))
 	isServing := func(t *api.Task) bool { return state.Serving(t) && !isFailing(t, symptoms) }
-	if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isServing) {
-		text += ", while the rest of the service is serving"
-	}
 	advice := fmt.Sprintf("read `orch logs %s --since 5m`", s.view.Task(symptoms[0].Task).SlotId)
+	if slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isServing) {
+		text += ", while requests to another task have succeeded"
+		// Tasks take turns, so a client that alternates between reads and writes may send all writes to one of them.
+		advice = "the cause is unknown: the task may be at fault, or may get the requests that would fail on " +
+			"any task, such as writes; " + advice
+	}
 	if !CanAbort(s.view.Rollout(s.svc.RolloutId)) { // a restart would supersede a rollout in progress
-		advice += fmt.Sprintf("; to replace the service's tasks, run `orch service restart %s`", s.svc.Id)
+		advice += fmt.Sprintf("; if the fault is in the task, run `orch service restart %s`", s.svc.Id)
 	}
 	return &api.ServiceProblem{
 		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: s.failingSince(symptoms),

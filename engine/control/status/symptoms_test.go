@@ -73,8 +73,9 @@ func TestSymptoms(t *testing.T) {
 		"clients fail": {[]*api.Symptom{closed("1#1", "[::]:3000"), failing(0)},
 			"port 80 is closed in web.1 … listens on [::]:3000 => declare the program's port"},
 		"one replica fails": {[]*api.Symptom{failingAt("2#1", 0)},
-			"95 of the last 100 requests to web.2 through a have failed, while the rest … " +
-				"`orch logs app/web.2 --since 5m`; to replace the service's tasks, run `orch service restart app/web`"},
+			"95 of the last 100 requests to web.2 through a have failed, while requests to another task … " +
+				"the task may be at fault, or may get the requests that would fail on any task, such as writes; read " +
+				"`orch logs app/web.2 --since 5m`; if the fault is in the task, run `orch service restart app/web`"},
 		"each replica fails": {[]*api.Symptom{failingAt("1#1", 0), failingAt("2#1", 0)},
 			"190 of the last 200 requests to web.1 and web.2 through a have failed: it broke"},
 		"the replica has a cause": {[]*api.Symptom{killed(1), failingAt("1#1", 0)}, "out of memory in web.1"},
