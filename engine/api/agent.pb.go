@@ -5199,8 +5199,11 @@ type ServiceTraffic struct {
 	Redirected         uint64 `protobuf:"varint,10,opt,name=redirected,proto3" json:"redirected,omitempty"`
 	Rejected           uint64 `protobuf:"varint,11,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	LastUnservedStatus uint32 `protobuf:"varint,12,opt,name=last_unserved_status,json=lastUnservedStatus,proto3" json:"last_unserved_status,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The requests that had waited for a second or more when their client gave up or their route's timeout expired. They
+	// are in `failed`, but in neither `requests` nor `failures`, because they may be long polls.
+	Abandoned     uint64 `protobuf:"varint,13,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceTraffic) Reset() {
@@ -5313,6 +5316,13 @@ func (x *ServiceTraffic) GetRejected() uint64 {
 func (x *ServiceTraffic) GetLastUnservedStatus() uint32 {
 	if x != nil {
 		return x.LastUnservedStatus
+	}
+	return 0
+}
+
+func (x *ServiceTraffic) GetAbandoned() uint64 {
+	if x != nil {
+		return x.Abandoned
 	}
 	return 0
 }
@@ -6831,7 +6841,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06_layer\">\n" +
 	"\fNetworkUsage\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x12\n" +
-	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xb6\x03\n" +
+	"\x04sent\x18\x02 \x01(\x04R\x04sent\"\xde\x03\n" +
 	"\x0eServiceTraffic\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1a\n" +
@@ -6847,7 +6857,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	" \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
 	"redirected\x12$\n" +
 	"\brejected\x18\v \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\brejected\x12:\n" +
-	"\x14last_unserved_status\x18\f \x01(\rB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12lastUnservedStatus\"l\n" +
+	"\x14last_unserved_status\x18\f \x01(\rB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12lastUnservedStatus\x12&\n" +
+	"\tabandoned\x18\r \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\tabandoned\"l\n" +
 	"\fRuntimeCalls\x12\x18\n" +
 	"\aruntime\x18\x01 \x01(\tR\aruntime\x12\x12\n" +
 	"\x04call\x18\x02 \x01(\tR\x04call\x12\x14\n" +

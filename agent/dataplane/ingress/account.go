@@ -101,6 +101,7 @@ func (a *account) countCanceled(isOverdue bool) {
 	}
 	if now.Sub(a.start) >= abandonedAfter { // unlike the ledger, the counters include the time of an upload
 		a.backend.counters.countClientFailure(a.key(), gaveUp)
+		a.backend.counters.countAbandoned(a.key())
 		a.backend.counters.add(a.key(), now, func(s *span) { s.abandoned++ })
 	}
 }

@@ -17,8 +17,8 @@ type total struct {
 	latency            [api.LatencyBuckets]uint64
 	latencies          time.Duration // sum
 
-	failed, unreached uint64 // as in api.ServiceTraffic
-	lastFailure       string
+	failed, unreached, abandoned uint64 // as in api.ServiceTraffic
+	lastFailure                  string
 
 	redirected, rejected uint64 // these too
 	lastUnservedStatus   int
@@ -49,6 +49,16 @@ func (c *counters) countClientFailure(key countKey, f *failure) {
 	if !f.wasReached() {
 		sum.unreached++
 	}
+}
+
+// countAbandoned counts a request that was canceled after it had waited for a response.
+func (c *counters) countAbandoned(key countKey) {
+	if c == nil || key.service == "" {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.total(key).abandoned++
 }
 
 // countStatus counts a task's response if it is a redirect or has a status 4xx. Neither is a failure, but a site that
@@ -125,7 +135,7 @@ func (p *Publisher) Totals() []*api.ServiceTraffic {
 		all = append(all, &api.ServiceTraffic{
 			Service: key.service, Version: key.version, Requests: t.requests, Failures: t.failures,
 			Latency: slices.Clone(t.latency[:used]), LatencySeconds: t.latencies.Seconds(),
-			Failed: t.failed, Unreached: t.unreached, LastFailure: t.lastFailure,
+			Failed: t.failed, Unreached: t.unreached, Abandoned: t.abandoned, LastFailure: t.lastFailure,
 			Redirected: t.redirected, Rejected: t.rejected, LastUnservedStatus: uint32(t.lastUnservedStatus),
 		})
 	}

@@ -109,6 +109,7 @@ func TestAClientFailsOnceHoweverManyAttemptsDo(t *testing.T) {
 			require.Equal(t, []uint64{c.failed, c.unreached}, []uint64{sum.Failed, sum.Unreached}, name)
 			counted := p.Traffic(&api.TrafficQuery{Service: "s/a", Window: durationpb.New(time.Minute)})
 			require.Equal(t, c.failed-c.unreached, counted.Abandoned, name)
+			require.Equal(t, counted.Abandoned, sum.Abandoned, name)
 		})
 	}
 }

@@ -51,6 +51,9 @@ type Service struct {
 	Errors   float64 `json:"errors_percent"` // of the requests
 	P99      float64 `json:"p99_seconds"`    // 0: no requests
 
+	// Abandoned counts the requests that have timed out, as in api.ServiceTraffic. The fields above leave them out.
+	Abandoned float64 `json:"abandoned_per_second"`
+
 	failures float64
 	latency  []uint64
 }
@@ -188,6 +191,7 @@ func (s *Service) add(last, now *api.ServiceTraffic, seconds float64) {
 	}
 	s.Requests += float64(now.Requests-last.GetRequests()) / seconds
 	s.failures += rise(float64(last.GetFailures()), float64(now.Failures)) / seconds
+	s.Abandoned += rise(float64(last.GetAbandoned()), float64(now.Abandoned)) / seconds
 	for i, n := range now.Latency {
 		if i < len(last.GetLatency()) {
 			n -= last.Latency[i]

@@ -29,7 +29,8 @@ With --since, show the history that nodes keep on disk for 30 days. It has a row
 for each node and service, with requests, failures and latency. A service's CPU
 and memory are those of one task with its sidecars, so they compare with limits.
 For a single service, it also compares the versions and marks each release.
---node shows the CPUs, memory and disks of one host.
+--node shows the CPUs, memory and disks of one host. Requests that time out
+aren't counted, as they may be long polls; ` + "`orch top`" + ` shows their current rate.
 
 A blank in a graph means that there is no data. Nodes whose history is missing
 are named. An operator who is limited to stacks only sees the services of those.`,

@@ -38,6 +38,10 @@ figures include its sidecars; a task on the host's network has no RECV/S or
 SENT/S. REQUESTS/S counts requests through published ports and routes, or
 connections for TCP ports.
 
+A request times out if its client gives up after a second or more, or if its
+route's timeout expires. It may be a long poll, so the table leaves it out. A
+line below the tables shows the rate of such requests instead.
+
 A node's DISK is that of orch's data folder. Sorting by disk lists all disks
 that tasks write to instead, and adds three columns. LAYER is the size of what a
 task has written outside its mounts, LOG of its output, and VOLUMES of the

@@ -13,6 +13,7 @@ import (
 	"orch/cmd/internal/load"
 	"orch/cmd/internal/term"
 	"orch/internal/bytesize"
+	"orch/internal/prose"
 )
 
 // topOrders has the values of `orch top --sort`.
@@ -60,15 +61,17 @@ func loadText(l *load.Load, room int, more topColumns) string {
 		}
 	}
 	tables := [][][]string{nodeRows(l), serviceRows(l), taskRows(l, more)}
+	footnote := abandonedNote(l)
 	if more.disk {
 		tables = [][][]string{diskRows(l), taskRows(l, more)}
+		footnote = ""
 	}
 	hasOnlyHeader := func(t [][]string) bool { return len(t) == 1 }
 	tables = slices.DeleteFunc(tables, hasOnlyHeader)
 	longest := math.MaxInt
 	if room > 0 {
 		blankLines := len(tables) - 1
-		longest = longestTable(tables, room-len(l.Silent)-blankLines)
+		longest = longestTable(tables, room-len(l.Silent)-blankLines-strings.Count(footnote, "\n"))
 	}
 	for i, t := range tables {
 		if i > 0 {
@@ -88,7 +91,22 @@ func loadText(l *load.Load, room int, more topColumns) string {
 			fmt.Fprintf(&out, "… %d more\n", rest)
 		}
 	}
-	return out.String()
+	return out.String() + footnote
+}
+
+// abandonedNote returns the lines that name the services whose requests time out, or "". Such requests may be long
+// polls, so they aren't errors. But without a word about them, a service that hangs would look flawless.
+func abandonedNote(l *load.Load) string {
+	var rates []string
+	for _, s := range l.Services {
+		if s.Abandoned > 0 {
+			rates = append(rates, decimal(s.Abandoned)+"/s to "+s.Service)
+		}
+	}
+	if len(rates) == 0 {
+		return ""
+	}
+	return "\nERRORS % leaves out requests that timed out: " + prose.FirstFew(rates) + ".\n"
 }
 
 func nodeRows(l *load.Load) [][]string {

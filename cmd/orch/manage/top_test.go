@@ -66,6 +66,19 @@ func TestTop(t *testing.T) {
 	}
 }
 
+func TestTopSaysThatRequestsTimeOut(t *testing.T) {
+	before, after := sample(100), sample(102)
+	before.Nodes["n1"].Services[0].Abandoned = 10
+	after.Nodes["n1"].Services[0].Abandoned = 15
+	const notice = "\nERRORS % leaves out requests that timed out: 2.5/s to shop/web.\n"
+	if got := loadText(load.Between(before, after), 0, columnsOf("cpu", true)); got != table+notice {
+		t.Errorf("got:\n%s", got)
+	}
+	if got := loadText(load.Between(before, after), 0, columnsOf("disk", false)); strings.Contains(got, notice) {
+		t.Errorf("without the table of services:\n%s", got)
+	}
+}
+
 func TestTopByDisk(t *testing.T) {
 	now := sample(102)
 	now.Nodes["n1"].Disks = []*api.DiskPoint{
