@@ -34,7 +34,9 @@ func (a *Agent) watchSymptoms(ctx context.Context) {
 func (a *Agent) sampleTasks(
 	ctx context.Context, processes map[string][]task.Processes, conditions map[string]usage.Condition,
 ) symptom.Sample {
-	sample := symptom.Sample{Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx)}
+	sample := symptom.Sample{
+		Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx), Addresses: a.plane.PublicAddresses(),
+	}
 	for id, parts := range processes {
 		c := conditions[id]
 		c.Paused = c.Paused && !a.worker.IsFrozen(id) // a pause for a backup is no symptom

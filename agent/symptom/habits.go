@@ -110,12 +110,13 @@ type habits struct {
 	redirected, rejected habit  // crawlers cause many of these, so a mere share says nothing
 	lastStatus           uint32 // of a response that was redirected or rejected
 	lastFailure          string
+	flow                 flow
 }
 
 // traits counts the requests to a service between two samples.
 type traits struct {
 	all, slow, redirected, rejected uint64
-	failed, served                  uint64
+	failed, served, abandoned       uint64
 	lastStatus                      uint32
 	lastFailure                     string
 }
@@ -139,6 +140,7 @@ func (t *traits) add(previous, current *api.ServiceTraffic) {
 	}
 	t.failed += failed
 	t.served += rise((*api.ServiceTraffic).Served)
+	t.abandoned += rise((*api.ServiceTraffic).GetAbandoned)
 	t.all += rise((*api.ServiceTraffic).GetRequests)
 	t.slow += rise(countSlow)
 	t.redirected += redirected
@@ -155,14 +157,14 @@ func countSlow(t *api.ServiceTraffic) (n uint64) {
 }
 
 // followHabits adds the requests since the last sample.
-func (w *Watch) followHabits(totals *api.TotalsResponse, now time.Time) {
+func (w *Watch) followHabits(s Sample, now time.Time) {
 	type version struct{ service, version string }
 	before := map[version]*api.ServiceTraffic{}
 	for _, t := range w.last.Traffic.Services {
 		before[version{t.Service, t.Version}] = t
 	}
 	byService := map[string]traits{}
-	for _, current := range totals.Services {
+	for _, current := range s.Traffic.Services {
 		if current.Version == "" {
 			continue // no task has seen these requests
 		}
@@ -174,11 +176,13 @@ func (w *Watch) followHabits(totals *api.TotalsResponse, now time.Time) {
 		_, isCounted := byService[service]
 		return !isCounted
 	})
+	open := countOpen(s.Traffic.Troubled)
 	for service, t := range byService {
 		if w.habits[service] == nil {
 			w.habits[service] = &habits{}
 		}
 		w.habits[service].add(t, now)
+		w.habits[service].flow.add(t.all+t.abandoned+open[service], s.Addresses[service], now)
 	}
 	// An outage has a symptom of its own, which must not be followed by a note about the same requests. That symptom
 	// can outlast its failures by minutes, and must not hide another fault meanwhile.
@@ -205,6 +209,9 @@ func (h *habits) add(t traits, now time.Time) {
 }
 
 func (h *habits) symptoms(service string) (all []*api.Symptom) {
+	if h.flow.isUnusuallyQuiet() {
+		all = append(all, h.flow.symptom(service))
+	}
 	if h.failed.hasRisen() {
 		unreliable := h.failed.symptom(api.SymptomRequestsUnreliable, service, "have failed")
 		unreliable.LastFailure = h.lastFailure

@@ -103,7 +103,7 @@ func TestOnlyAnOutageThatGoesOnHidesAShareOfFailures(t *testing.T) {
 		for range windowSamples {
 			now = now.Add(Interval)
 			w.outages = []*api.Symptom{{Service: "s/web", LastFailureAt: timestamppb.New(now.Add(-sinceLastFailure))}}
-			w.followHabits(&api.TotalsResponse{Services: []*api.ServiceTraffic{halfFailed}}, now)
+			w.followHabits(Sample{Traffic: &api.TotalsResponse{Services: []*api.ServiceTraffic{halfFailed}}}, now)
 		}
 		require.Equal(t, wantsNote, w.habits["s/web"].failed.hasRisen(), sinceLastFailure)
 	}

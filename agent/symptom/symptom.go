@@ -31,6 +31,8 @@ type Sample struct {
 	Tasks   map[string]Task     // by id
 	Traffic *api.TotalsResponse // nil: the proxy didn't respond
 	Current []*api.Symptom      // the ports that refuse connections, the warnings of checks, and close limits
+	// Addresses has the published ports and routes through which clients can reach a task, by service.
+	Addresses map[string][]string
 }
 
 // Task is the condition of a task that runs.
@@ -92,7 +94,7 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 		s.Traffic = w.last.Traffic
 	} else if w.last.Traffic != nil {
 		w.countUnreached(s.Traffic, now)
-		w.followHabits(s.Traffic, now)
+		w.followHabits(s, now)
 	}
 	w.last = s
 	maps.DeleteFunc(w.runs, func(_ key, r *run) bool {
@@ -124,7 +126,9 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 func (w *Watch) dated(all []*api.Symptom, now time.Time) (copies []*api.Symptom) {
 	for _, s := range all {
 		s = proto.CloneOf(s)
-		s.Since = timestamppb.New(now)
+		if s.Since == nil {
+			s.Since = timestamppb.New(now)
+		}
 		if i, isKnown := slices.BinarySearchFunc(w.reported, s, compareIdentity); isKnown {
 			s.Since = w.reported[i].Since
 			// The proxy reports ages, so the time of the same failure differs a little from sample to sample.

@@ -29,7 +29,7 @@ const (
 type Symptom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// not_listening | requests_failing | out_of_memory | out_of_pids | task_paused | task_warning | limit_near |
-	// limit_reached | requests_slow | requests_unreliable | responses_changed
+	// limit_reached | requests_slow | requests_stopped | requests_unreliable | responses_changed
 	Kind    string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // id
 	Task    string `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`       // id; empty if a whole version fails
@@ -45,10 +45,11 @@ type Symptom struct {
 	LastFailureAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_failure_at,json=lastFailureAt,proto3" json:"last_failure_at,omitempty"`
 	// Of task_warning: what a check that passes says about the task. Of not_listening: set if connections time out.
 	// Of requests_slow, requests_unreliable and responses_changed, which also have both counts: what happens to the
-	// requests. requests_unreliable has last_failure too.
+	// requests. requests_unreliable has last_failure too. Of requests_stopped: the rates before and after.
 	Text   string `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`
 	Advice string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
-	// When the node's agent first reported it; unset: the agent is older.
+	// When the node's agent first reported it or, for requests_stopped, when the requests stopped.
+	// Unset: the agent is older.
 	Since         *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=since,proto3" json:"since,omitempty"`
 	Limit         *Limit                 `protobuf:"bytes,14,opt,name=limit,proto3" json:"limit,omitempty"` // of limit_near and limit_reached
 	unknownFields protoimpl.UnknownFields

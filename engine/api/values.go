@@ -608,6 +608,7 @@ const (
 	SymptomRequestsSlow       = "requests_slow"
 	SymptomResponsesChanged   = "responses_changed"
 	SymptomRequestsUnreliable = "requests_unreliable"
+	SymptomRequestsStopped    = "requests_stopped"
 	SymptomLimitNear          = "limit_near"
 	SymptomLimitReached       = "limit_reached"
 )

@@ -60,9 +60,11 @@ func (p *Controller) apply(ctx context.Context) (complete bool) {
 		return false
 	}
 	listeners := listenersOf(want.published.Routes)
+	addresses := addressesOf(want.published.Routes)
 	p.mu.Lock()
 	p.applied = want.epoch
 	p.listeners = listeners
+	p.addresses = addresses
 	p.mu.Unlock()
 	p.Ended() // the new count of connections also tells the engine the epoch
 	return complete

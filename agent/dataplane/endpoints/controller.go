@@ -87,6 +87,7 @@ type Controller struct {
 	portsFailed error               // see Ports
 	withheld    []*api.ClosedPort
 	listeners   []Listener
+	addresses   map[string][]string // see PublicAddresses
 
 	// Only Run uses these:
 	logged     string // why the newest table isn't in effect

@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"fmt"
 	"slices"
 
 	"orch/engine/api"
@@ -26,6 +27,26 @@ func listenersOf(routes []*api.Route) (all []Listener) {
 		if !r.Inside && !slices.Contains(all, l) {
 			all = append(all, l)
 		}
+	}
+	return all
+}
+
+// PublicAddresses returns the published ports and routes that lead to a task in the current table, by service. They are
+// only meant to be compared with each other. The caller must not modify the result.
+func (p *Controller) PublicAddresses() map[string][]string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.addresses
+}
+
+func addressesOf(routes []*api.Route) map[string][]string {
+	all := map[string][]string{}
+	for _, r := range routes {
+		if r.Inside || len(r.Targets) == 0 {
+			continue
+		}
+		address := fmt.Sprintf("%s %s:%d %s%s", r.Protocol, r.HostIp, r.Port, r.Rule.GetHost(), r.Rule.GetPath())
+		all[r.Service] = append(all[r.Service], address)
 	}
 	return all
 }

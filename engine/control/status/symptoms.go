@@ -65,6 +65,9 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 			all = append(all, s.habitProblem(byKind[kind]))
 		}
 	}
+	if stopped := s.stoppedRequestsProblem(); stopped != nil {
+		all = append(all, stopped)
+	}
 	all = append(all, limitProblems(s.svc, byKind[api.SymptomLimitReached])...)
 	all = append(all, limitProblems(s.svc, byKind[api.SymptomLimitNear])...)
 	if state.ActiveRun(s.svc) != nil {
@@ -230,7 +233,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 	case api.SymptomLimitNear, api.SymptomLimitReached:
 		p.Text, p.Advice = describeLimit(svc, first.Limit, tasks)
 	case api.SymptomRequestsFailing, api.SymptomRequestsUnreliable, api.SymptomRequestsSlow,
-		api.SymptomResponsesChanged: // they aren't about tasks
+		api.SymptomRequestsStopped, api.SymptomResponsesChanged: // they aren't about tasks
 	}
 	return p
 }

@@ -58,6 +58,7 @@ const (
 	CodeNotListening       Code = api.SymptomNotListening
 	CodeRequestsFailing    Code = api.SymptomRequestsFailing
 	CodeRequestsSlow       Code = api.SymptomRequestsSlow
+	CodeRequestsStopped    Code = api.SymptomRequestsStopped
 	CodeRequestsUnreliable Code = api.SymptomRequestsUnreliable
 	CodeResponsesChanged   Code = api.SymptomResponsesChanged
 	CodeOutOfMemory        Code = api.SymptomOutOfMemory

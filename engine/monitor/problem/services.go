@@ -61,9 +61,11 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 	}
 }
 
-// oftenHarmless are the notes that would make webhooks cry wolf: a limit may be meant to slow a service down, and a
-// crawler or an export may be all the requests that it has.
-var oftenHarmless = []Code{CodeCPUThrottled, CodeRequestsSlow, CodeRequestsUnreliable, CodeResponsesChanged}
+// oftenHarmless are the notes that would make webhooks cry wolf: a limit may be meant to slow a service down, a
+// crawler or an export may be all the requests that it has, and its clients may have finished their work.
+var oftenHarmless = []Code{
+	CodeCPUThrottled, CodeRequestsSlow, CodeRequestsStopped, CodeRequestsUnreliable, CodeResponsesChanged,
+}
 
 // symptomFinding returns the finding for a problem that an engine has already worded.
 func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
