@@ -132,10 +132,15 @@ func TestACutOffEngineIsHeardIfNoOtherIsReached(t *testing.T) {
 func TestADetourEndsWhenItsEnginesAreGone(t *testing.T) {
 	n3 := &testEngine{id: "n3"}
 	client := connectThrough(t, &testEngine{id: "n2", isCutOff: true}, n3)
-	for _, want := range []string{"n3", "n2"} {
-		info, err := Call(t.Context(), client.Info, &api.InfoRequest{})
-		require.NoError(t, err)
-		require.Equal(t, want, info.NodeId)
-		n3.server.Close()
+	info, err := Call(t.Context(), client.Info, &api.InfoRequest{})
+	require.NoError(t, err)
+	require.Equal(t, "n3", info.NodeId)
+
+	n3.server.Close()
+	info, err = Call(t.Context(), client.Info, &api.InfoRequest{})
+	if err != nil { // that request was written to the connection before the client had noticed its end
+		info, err = Call(t.Context(), client.Info, &api.InfoRequest{})
 	}
+	require.NoError(t, err)
+	require.Equal(t, "n2", info.NodeId)
 }
