@@ -33,13 +33,13 @@ func (v View) CheckTTL(s *api.StackSpec) error {
 		if !isCreatedByOrch(row) || row.InTrash() || isDisposable(row) {
 			continue
 		}
-		const refusal = "stack %q can't have a ttl, since volume %q of an earlier stack would be removed with it: " +
-			"give this stack another name, or "
 		if row.Busy() {
-			return refuse(Invalid, refusal+"remove the volume when its operation has ended, which `orch volume ls` "+
-				"shows", s.Name, row.Id)
+			return refuse(Invalid, "stack %q can't have a ttl, since volume %q of an earlier stack would be removed "+
+				"with it: give this stack another name, or remove the volume when its operation has ended, which "+
+				"`orch volume ls` shows", s.Name, row.Id)
 		}
-		return refuse(Invalid, refusal+"run `orch volume rm %[2]s` first", s.Name, row.Id)
+		return refuse(Invalid, "stack %q can't have a ttl, since volume %q of an earlier stack would be removed "+
+			"with it: give this stack another name, or run `orch volume rm %[2]s` first", s.Name, row.Id)
 	}
 	return nil
 }
