@@ -171,12 +171,7 @@ func (p *Plane) checkProxy(ctx context.Context, broken brokenPaths, found report
 	}
 	p.checkPorts(ctx, found)
 	if p.networks != nil && !broken.hasBridgeFault() {
-		var err error
-		if seen.NamesError != "" {
-			err = silence{seen.NamesError, unknownCause + "see whether another program has the port with " +
-				"`ss -lnup`, and look for rules that block it in `nft list ruleset` and `iptables-save`"}
-		}
-		found("", "names", err, fmt.Sprintf("answering on %d networks", seen.Networks))
+		found("", "names", namesFailure(seen.NamesError), fmt.Sprintf("answering on %d networks", seen.Networks))
 	}
 	if len(seen.SilentResolvers) > 0 {
 		found("", api.CheckResolvers, fmt.Errorf("tasks can't resolve names outside the cluster, because the host's "+

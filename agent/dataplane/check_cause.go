@@ -45,6 +45,20 @@ func relaySilence(why, relay string) silence {
 	return silence{why, maybeFirewall + allow}
 }
 
+// namesFailure returns why the DNS server doesn't answer, or nil. why is what the proxy process has reported, or "".
+func namesFailure(why string) error {
+	switch {
+	case why == "":
+		return nil
+	case strings.HasSuffix(why, syscall.EMFILE.Error()):
+		return errors.New("the process orch-proxy has no file descriptors left, so it accepts no connections for " +
+			"published ports or names: on this node, compare `ls /proc/PID/fd | wc -l` with `prlimit -p PID -n`, " +
+			"and raise the limit with `prlimit -p PID --nofile=NUMBER`; `pgrep -f orch-proxy` prints its PID")
+	}
+	return silence{why, unknownCause + "see whether another program has the port with " +
+		"`ss -lnup`, and look for rules that block it in `nft list ruleset` and `iptables-save`"}
+}
+
 // circumstances are what a node knows about itself and a peer that may explain a silence.
 type circumstances struct {
 	self       Address
