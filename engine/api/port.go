@@ -18,3 +18,8 @@ func ServedPorts(ports []*PortSpec, routes []*RouteSpec) (all []uint32) {
 	slices.Sort(all)
 	return slices.Compact(all)
 }
+
+// IsForwardedAsTCP reports whether a port is published through the ingress, which only sees its connections.
+func (p *PortSpec) IsForwardedAsTCP() bool {
+	return p.Publish > 0 && p.Mode != PortHost && p.Protocol == ProtocolTCP
+}

@@ -70,7 +70,20 @@ func showHistory(cmd *cobra.Command, request *api.GetHistoryRequest, output stri
 	if output == "json" {
 		return cli.PrintMessage(cmd, r)
 	}
-	return printHistory(cmd, request, r, output)
+	if err := printHistory(cmd, request, r, output); err != nil {
+		return err
+	}
+	var requested []string
+	for _, s := range r.Services {
+		if s.Total.GetRequests() > 0 {
+			requested = append(requested, s.Service)
+		}
+	}
+	note, err := tcpServices{}.note(cmd.Context(), client, requested)
+	if note != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "\n"+note)
+	}
+	return err
 }
 
 func printHistory(cmd *cobra.Command, request *api.GetHistoryRequest, r *api.GetHistoryResponse, output string) error {

@@ -61,6 +61,7 @@ its start. They may be minutes old, or hours if a task has millions of files.`,
 			return err
 		}
 		t := &top{client: client, request: &api.GetUsageRequest{Stack: strings.Join(args, "")}, order: order}
+		t.tcp = tcpServices{}
 		if strings.Contains(t.request.Stack, "/") {
 			t.request.Stack, t.request.Service = "", t.request.Stack
 		}
@@ -75,7 +76,11 @@ its start. They may be minutes old, or hours if a task has millions of files.`,
 			return cli.PrintJSON(cmd, l)
 		}
 		fmt.Fprint(cmd.OutOrStdout(), loadText(l, 0, columnsOf(order, output == "wide")))
-		return printAsleep(cmd, client, t.target())
+		notes, err := t.notes(cmd.Context(), l)
+		if len(notes) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), "\n"+strings.Join(notes, "\n"))
+		}
+		return err
 	}
 	cmd.Flags().StringVar(&order, "sort", "cpu", "`order` of the tables: cpu, memory, requests, disk or name")
 	cmd.Flags().BoolVar(&once, "once", false, "measure for one second, print the result and exit")
@@ -89,6 +94,23 @@ type top struct {
 	request *api.GetUsageRequest
 	order   string
 	last    *api.GetUsageResponse // nil: none yet
+	tcp     tcpServices
+}
+
+// notes returns a line for each thing that the tables of a measurement leave out.
+func (t *top) notes(ctx context.Context, l *load.Load) ([]string, error) {
+	asleep, err := asleepNote(ctx, t.client, t.target())
+	if err != nil {
+		return nil, err
+	}
+	var requested []string
+	for _, s := range l.Services {
+		if s.Requests > 0 {
+			requested = append(requested, s.Service)
+		}
+	}
+	onlyConnections, err := t.tcp.note(ctx, t.client, requested)
+	return slices.DeleteFunc([]string{asleep, onlyConnections}, func(note string) bool { return note == "" }), err
 }
 
 // target returns the stack or service that is measured, or "" for the whole cluster.

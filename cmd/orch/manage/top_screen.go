@@ -45,7 +45,7 @@ func (t *top) watch(ctx context.Context, wide bool) error {
 			switch {
 			case s.err == nil:
 				v.load = *s.load
-				v.asleep = s.asleep
+				v.notes = s.notes
 				v.notice = ""
 			case ctx.Err() == nil && connect.CodeOf(s.err) != connect.CodeUnavailable:
 				return s.err
@@ -64,9 +64,9 @@ func (t *top) watch(ctx context.Context, wide bool) error {
 }
 
 type topSample struct {
-	load   *load.Load
-	asleep string // see asleepNote
-	err    error
+	load  *load.Load
+	notes []string
+	err   error
 }
 
 // sample measures until ctx ends.
@@ -74,7 +74,7 @@ func (t *top) sample(ctx context.Context, to chan<- topSample) {
 	for wake.Sleep(ctx, topEvery) {
 		var s topSample
 		if s.load, s.err = t.next(ctx); s.err == nil {
-			s.asleep, s.err = asleepNote(ctx, t.client, t.target())
+			s.notes, s.err = t.notes(ctx, s.load)
 		}
 		select {
 		case to <- s:
@@ -86,7 +86,7 @@ func (t *top) sample(ctx context.Context, to chan<- topSample) {
 // topView is what the terminal shows.
 type topView struct {
 	load          load.Load
-	asleep        string
+	notes         []string
 	notice, order string
 	filter        []rune
 	typing, wide  bool
@@ -140,9 +140,9 @@ func (v *topView) lines(room int) []string {
 	sortLoad(&l, v.order)
 	head := ""
 	limit := room
-	if v.asleep != "" {
-		head = v.asleep + "\n"
-		limit = max(room-1, 1)
+	if len(v.notes) > 0 {
+		head = strings.Join(v.notes, "\n") + "\n"
+		limit = max(room-len(v.notes), 1)
 	}
 	if v.scrolled > 0 {
 		limit = 0 // no table is shortened
