@@ -37,6 +37,10 @@ type frontend struct {
 	tried    chan struct{}      // closed once it listens, or has failed to
 	retired  atomic.Bool        // another process has taken over listening; open connections continue
 
+	released     chan struct{}   // closed once it no longer has its port, after cancel
+	markReleased func()          // closes released; it may be called again
+	predecessors []chan struct{} // released of the frontends that had its port, as with another protocol
+
 	isGateway func(netip.Addr) bool // of the publisher; nil unless the DNS server may use the port
 
 	// http, https:

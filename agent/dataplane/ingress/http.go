@@ -3,6 +3,7 @@ package ingress
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
 )
 
@@ -26,10 +27,14 @@ func (f *frontend) serveHTTP(ctx, conns context.Context, l net.Listener) {
 	two := newHTTP2(f, l, newTranslator(conns, f, copies))
 	one := newHTTP1(conns, f, copies)
 	one.handoff = two.handoff
-	stop := context.AfterFunc(ctx, func() { l.Close() })
+	closeListener := sync.OnceFunc(func() { l.Close() }) // so that a second call waits for the first
+	stop := context.AfterFunc(ctx, closeListener)
 	one.serve(conns, l) // until ctx ends, or the listener fails
 	stop()
-	l.Close()
+	closeListener()
+	if ctx.Err() != nil { // otherwise the listener has failed, and the port is opened again
+		f.markReleased()
+	}
 	// HTTP/1 ends first, as it may still hand connections over to HTTP/2. Both use the mirror and the pool.
 	one.end() // returns with the last request, or with conns
 	two.end(conns)

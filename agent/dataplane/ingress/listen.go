@@ -16,8 +16,12 @@ import (
 	"orch/internal/wake"
 )
 
-// rebindPause is the pause before retrying a port that is taken.
-const rebindPause = 250 * time.Millisecond
+const (
+	// rebindPause is the pause before retrying a port that is taken.
+	rebindPause = 250 * time.Millisecond
+	// releaseTimeout is how long a frontend waits for those that it replaces.
+	releaseTimeout = 2 * time.Second
+)
 
 // open starts to listen; p.mu is held.
 func (p *Publisher) open(f *frontend) {
@@ -36,6 +40,8 @@ func (p *Publisher) open(f *frontend) {
 func (p *Publisher) listen(ctx, conns context.Context, f *frontend) {
 	markTried := sync.OnceFunc(func() { close(f.tried) })
 	defer markTried()
+	defer f.markReleased()
+	f.awaitPredecessors(ctx)
 	onListening := func() {
 		p.setListenError(f, "")
 		markTried()
@@ -57,6 +63,22 @@ func (p *Publisher) listen(ctx, conns context.Context, f *frontend) {
 			p.Logger.Error("cannot listen on a published port; retrying", "address", f.address, "error", err)
 		}
 		wake.Sleep(ctx, rebindPause)
+	}
+}
+
+// awaitPredecessors waits until the frontends that this one replaces have closed their sockets. It would otherwise
+// find its port in use, report that, and refuse clients for a whole rebindPause.
+func (f *frontend) awaitPredecessors(ctx context.Context) {
+	if len(f.predecessors) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	for _, released := range f.predecessors {
+		select {
+		case <-released:
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -140,12 +140,22 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 		f.set(r)
 	}
 	p.portals.set(p.frontends) // before a new rule sends its first check
+
+	releasing := map[uint32][]chan struct{}{} // by port
 	for key, f := range p.frontends {
 		p.unpublished = append(p.unpublished, f.setRules(rows[key], p.newBackend)...)
-		if !wanted[key] {
-			delete(p.frontends, key)
-			p.closeFrontend(f)
+		if wanted[key] {
 			continue
+		}
+		delete(p.frontends, key)
+		p.closeFrontend(f)
+		if f.cancel != nil {
+			releasing[f.port] = append(releasing[f.port], f.released)
+		}
+	}
+	for key, f := range p.frontends {
+		if f.cancel == nil {
+			f.predecessors = releasing[f.port]
 		}
 		if !published[key] && f.published.Swap(false) {
 			f.unpublish() // the service has stopped publishing the port, which stays open for its rules
@@ -166,6 +176,8 @@ func (p *Publisher) newFrontend(r *api.Route, address string) *frontend {
 		certificates: &p.certificates, proxies: &p.proxies, work: &p.work, portals: &p.portals,
 		logAccess: p.LogAccess, trace: p.Trace, limiters: &p.limiters, draining: &p.draining,
 	}
+	f.released = make(chan struct{})
+	f.markReleased = sync.OnceFunc(func() { close(f.released) })
 	if p.IsGateway != nil && (r.Port == api.DNSPort || r.Port == api.SpareDNSPort) {
 		f.isGateway = func(a netip.Addr) bool { return p.IsGateway(a, r.Port) }
 	}

@@ -371,3 +371,24 @@ func TestNothingIsReportedAfterRun(t *testing.T) {
 		})
 	}
 }
+
+// The new listener must not find the port taken by the old one, and leave it closed until it tries again.
+func TestAPortChangesItsProtocol(t *testing.T) {
+	p := &Publisher{Logger: slog.New(slog.DiscardHandler)}
+	ctx, cancel := context.WithCancel(t.Context())
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer cancel()
+	p.Start(ctx)
+	work.Go(func() { _ = p.Run(ctx) }) // it only returns the context's error
+
+	address := netip.MustParseAddrPort(free(t))
+	for range 20 {
+		for _, protocol := range []string{api.ProtocolTCP, api.ProtocolHTTP} {
+			p.Publish([]*api.Route{{HostIp: "127.0.0.1", Port: uint32(address.Port()), Protocol: protocol}})
+			if closed := p.ClosedPorts(); len(closed) > 0 {
+				t.Fatalf("after a change to %s: %v", protocol, closed)
+			}
+		}
+	}
+}
