@@ -196,9 +196,10 @@ func (u *upstream) peekHead(started func()) ([]byte, *failure) {
 		case len(b) >= maxResponseHead:
 			return nil, broken(u.task, "sent a response header that is too large")
 		case err != nil && len(b) == 0:
-			return nil, unanswered(u.task, "closed the connection without a response")
+			// The task needn't have closed it: the connection to another node also ends if that is cut off.
+			return nil, unanswered(u.task, "sent no response before the connection to it ended")
 		case err != nil:
-			return nil, broken(u.task, "closed the connection in the middle of the response header")
+			return nil, broken(u.task, "sent only a part of its response header before the connection to it ended")
 		case len(b) == u.in.Size():
 			u.grow()
 		}
