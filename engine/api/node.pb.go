@@ -352,6 +352,7 @@ type AnnounceRequest struct {
 	Rejoining     bool                   `protobuf:"varint,8,opt,name=rejoining,proto3" json:"rejoining,omitempty"`                    // it has replaced a damaged log, and must not vote yet
 	Repaired      string                 `protobuf:"bytes,9,opt,name=repaired,proto3" json:"repaired,omitempty"`                       // damage that it has recently repaired by itself
 	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"`                        // the leader fills it in: name of the engine that has forwarded this, if any
+	Leaderless    bool                   `protobuf:"varint,11,opt,name=leaderless,proto3" json:"leaderless,omitempty"`                 // its raft knows no leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -454,6 +455,13 @@ func (x *AnnounceRequest) GetThrough() string {
 		return x.Through
 	}
 	return ""
+}
+
+func (x *AnnounceRequest) GetLeaderless() bool {
+	if x != nil {
+		return x.Leaderless
+	}
+	return false
 }
 
 type AnnounceResponse struct {
@@ -1350,7 +1358,7 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xd1\x02\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xf7\x02\n" +
 	"\x0fAnnounceRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -1364,7 +1372,10 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\trejoining\x18\b \x01(\bB\x04\x88\xb5\x18\vR\trejoining\x12 \n" +
 	"\brepaired\x18\t \x01(\tB\x04\x88\xb5\x18\vR\brepaired\x12\x1e\n" +
 	"\athrough\x18\n" +
-	" \x01(\tB\x04\x88\xb5\x18\x0eR\athrough\"\xb3\x01\n" +
+	" \x01(\tB\x04\x88\xb5\x18\x0eR\athrough\x12$\n" +
+	"\n" +
+	"leaderless\x18\v \x01(\bB\x04\x88\xb5\x18\x0eR\n" +
+	"leaderless\"\xb3\x01\n" +
 	"\x10AnnounceResponse\x123\n" +
 	"\n" +
 	"membership\x18\x01 \x01(\v2\x13.orch.v1.MembershipR\n" +

@@ -115,6 +115,7 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 		})
 	}
 	request := m.announcement()
+	request.Leaderless = leader == ""
 	request.ClockAhead = durationpb.New(a.clockAhead)
 	sent := time.Now()
 	r, err := a.others.connectTo(leader).Announce(ctx, connect.NewRequest(request))

@@ -27,8 +27,12 @@ type announcement struct {
 // engine that has just started sends them to any other, until it hears from the leader.
 const detourAfter = 5 * time.Second
 
-// lastingDetour returns the name of the engine that keeps forwarding these announcements, or "".
+// lastingDetour returns the name of the engine that keeps forwarding the announcements of one that is cut off, or "".
 func (a *announcement) lastingDetour() string {
+	// An engine stays with whichever other one has accepted its connection first. If raft reaches it, that was chance.
+	if !a.Leaderless {
+		return ""
+	}
 	if a.at.Sub(a.sameWaySince) < detourAfter {
 		return ""
 	}
@@ -38,7 +42,10 @@ func (a *announcement) lastingDetour() string {
 // nextAnnouncement returns the record of a request. last is the engine's previous one, or nil.
 func nextAnnouncement(last *announcement, r *api.AnnounceRequest, now time.Time) *announcement {
 	next := &announcement{AnnounceRequest: r, at: now, sameWaySince: now}
-	if last != nil && last.Through == r.Through && now.Sub(last.at) < quorum.Fresh {
+	if last == nil || now.Sub(last.at) >= quorum.Fresh {
+		return next
+	}
+	if last.Through == r.Through && last.Leaderless == r.Leaderless {
 		next.sameWaySince = last.sameWaySince
 	}
 	return next

@@ -87,6 +87,9 @@ func (m *Member) describeAnnouncement(s *api.EngineStatus) {
 	if s.State == api.EngineVoter && !m.announcements.isPresumedUp(s.NodeId) {
 		s.State, s.Reason = api.EngineUnreachable, "no recent announcement"
 	}
+	if s.State == api.EngineVoter && s.Through != "" { // the leader can't count on its vote
+		s.State, s.Reason = api.EngineUnreachable, "it is cut off from the leader, but reaches "+s.Through
+	}
 }
 
 // stalledAfter is how long a new leader may commit nothing before requests stop waiting for it.

@@ -23,7 +23,7 @@ func TestOnlyALastingDetourIsReported(t *testing.T) {
 	announce := func(times int, through string) string {
 		for range times {
 			now = now.Add(announceEvery)
-			last = nextAnnouncement(last, &api.AnnounceRequest{Through: through}, now)
+			last = nextAnnouncement(last, &api.AnnounceRequest{Through: through, Leaderless: true}, now)
 		}
 		return last.lastingDetour()
 	}
@@ -33,4 +33,15 @@ func TestOnlyALastingDetourIsReported(t *testing.T) {
 	require.Empty(t, announce(1, "n3"), "the engine has restarted")
 	require.Empty(t, announce(10, ""))
 	require.Empty(t, announce(1, "n3"))
+}
+
+// If the leader is slow to accept a connection, an engine that follows it may go on announcing through another one.
+func TestAnEngineWithALeaderIsNotCutOff(t *testing.T) {
+	var last *announcement
+	start := time.Now()
+	for second := range 60 {
+		now := start.Add(time.Duration(second) * time.Second)
+		last = nextAnnouncement(last, &api.AnnounceRequest{Through: "n3"}, now)
+	}
+	require.Empty(t, last.lastingDetour())
 }

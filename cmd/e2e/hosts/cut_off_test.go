@@ -42,6 +42,10 @@ func TestEngineCutOffFromTheLeader(t *testing.T) {
 		"the path between " + cut.Name + " and the leader " + lead.Name + " is at fault",
 	}
 	e2e.Doctor{T: t, Command: remote}.Finds(evidence...)
+	e2e.Says(t, w.Orch(lead, "cluster", "info"), "it is cut off from the leader")
+	refusal, err := remote("node", "demote", witness.Name).CombinedOutput()
+	require.Error(t, err)
+	e2e.Says(t, string(refusal), "would lose its quorum")
 	checks, err := remote("network", "check").CombinedOutput()
 	require.Error(t, err)
 	e2e.Says(t, string(checks), evidence...)
