@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -125,17 +126,18 @@ func (p *Plane) explainFailures(
 	for _, n := range p.Nodes() {
 		peers[n.Name] = n
 	}
+	lacksDescriptors := slices.Contains(slices.Collect(maps.Values(failed)), errNoDescriptors)
 	suspectsFirewall := false
 	for f, err := range failed {
 		peer := peers[f.Peer]
 		c := circumstances{
 			self: p.currentAddress(), peer: peer, refused: slices.Contains(known.refused, peer.GetId()),
 			disruption: p.recentDisruption(), connecting: known.connecting[peer.GetId()],
-			isDelayed: known.delays[f.Peer] > 0,
+			isDelayed: known.delays[f.Peer] > 0, lacksDescriptors: lacksDescriptors && f.What == api.CheckDNS,
 		}
 		f.Text = c.explain(err)
 		isTaskTraffic := f.What == api.CheckDNS || f.What == api.CheckOverlay
-		hasKnownCause := c.transient() != "" || peer.GetSuspect() || c.isDelayed
+		hasKnownCause := c.transient() != "" || peer.GetSuspect() || c.isDelayed || c.lacksDescriptors
 		// Only these checks test traffic on orch's own devices, which is all that Admission.Explain knows about. They
 		// only run with p.networks, so that isn't nil below.
 		if isTaskTraffic && !hasKnownCause {

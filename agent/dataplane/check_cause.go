@@ -45,15 +45,18 @@ func relaySilence(why, relay string) silence {
 	return silence{why, maybeFirewall + allow}
 }
 
+var errNoDescriptors = errors.New("the process orch-proxy has no file descriptors left, so it accepts no " +
+	"connections for published ports or names: on this node, compare `ls /proc/PID/fd | wc -l` with " +
+	"`prlimit -p PID -n`, and raise the limit with `prlimit -p PID --nofile=NUMBER`; `pgrep -f orch-proxy` prints " +
+	"its PID")
+
 // namesFailure returns why the DNS server doesn't answer, or nil. why is what the proxy process has reported, or "".
 func namesFailure(why string) error {
 	switch {
 	case why == "":
 		return nil
 	case strings.HasSuffix(why, syscall.EMFILE.Error()):
-		return errors.New("the process orch-proxy has no file descriptors left, so it accepts no connections for " +
-			"published ports or names: on this node, compare `ls /proc/PID/fd | wc -l` with `prlimit -p PID -n`, " +
-			"and raise the limit with `prlimit -p PID --nofile=NUMBER`; `pgrep -f orch-proxy` prints its PID")
+		return errNoDescriptors
 	}
 	return silence{why, unknownCause + "see whether another program has the port with " +
 		"`ss -lnup`, and look for rules that block it in `nft list ruleset` and `iptables-save`"}
@@ -61,12 +64,13 @@ func namesFailure(why string) error {
 
 // circumstances are what a node knows about itself and a peer that may explain a silence.
 type circumstances struct {
-	self       Address
-	peer       *api.EndpointNode // nil: the check has none
-	refused    bool              // the peer's relay port answers, but the two don't accept each other
-	disruption string            // of this node, see Plane.Disrupted
-	connecting bool              // the mesh has only just got the peer
-	isDelayed  bool              // the round trip to the peer is long
+	self             Address
+	peer             *api.EndpointNode // nil: the check has none
+	refused          bool              // the peer's relay port answers, but the two don't accept each other
+	disruption       string            // of this node, see Plane.Disrupted
+	connecting       bool              // the mesh has only just got the peer
+	isDelayed        bool              // the round trip to the peer is long
+	lacksDescriptors bool              // the check needs this node's proxy process, which has none left
 }
 
 // transient returns a cause of failures that passes by itself, or "".
@@ -108,6 +112,8 @@ func (c circumstances) explain(err error) string {
 	case c.self.Lost && peer != nil:
 		return fmt.Sprintf("%s: this node's host no longer has the address %s: run `orch cluster advertise` there",
 			s.seen, c.self.Host)
+	case c.lacksDescriptors:
+		return strings.TrimSuffix(err.Error(), s.advice) + "first fix what the check `" + api.CheckNames + "` has found"
 	case c.isDelayed:
 		return s.seen + ": " + delayed
 	case c.transient() != "" && !peer.GetSuspect():

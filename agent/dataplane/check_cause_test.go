@@ -33,6 +33,7 @@ func TestFirewallsAreBlamedLast(t *testing.T) {
 		"coming up":      {circumstances{peer: booted}, tooLarge, "arrive: orch has just started", false},
 		"small MTU":      {circumstances{peer: moved}, tooLarge, "arrive: set the MTU", false},
 		"no descriptors": {circumstances{}, namesFailure("socket: too many open files"), "descriptors left", false},
+		"no DNS server":  {circumstances{lacksDescriptors: true}, timeout, "the check `names`", false},
 		"congested":      {circumstances{isDelayed: true}, timeout, "timeout: replies may only be late", false},
 		"late frames":    {circumstances{isDelayed: true}, tooLarge, "arrive: replies may only be late", false},
 		"nothing listens": {

@@ -38,8 +38,8 @@ func (known tcpServices) note(ctx context.Context, client clients.Cluster, ids [
 		return "", nil
 	}
 	slices.Sort(affected)
-	return "On the tcp ports of " + prose.FirstFew(affected) + ", orch only counts and times connections. " +
-		`If a port serves HTTP, protocol = "http" also shows errors and hangs.`, nil
+	return "On the tcp ports of " + prose.FirstFew(affected) + ", these figures only show whether and how " +
+		`soon tasks accept connections. If a port serves HTTP, protocol = "http" also shows errors and hangs.`, nil
 }
 
 // lookUp adds all services of the stack that a service belongs to.

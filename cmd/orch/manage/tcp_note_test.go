@@ -41,6 +41,6 @@ func TestFiguresOfTCPPortsGetANote(t *testing.T) {
 
 	note, err = known.note(t.Context(), cluster, []string{"shop/http", "shop/tcp", "removed/web"})
 	require.NoError(t, err)
-	require.Contains(t, note, "On the tcp ports of shop/tcp, orch only counts")
+	require.Contains(t, note, "On the tcp ports of shop/tcp, these figures only show")
 	require.Equal(t, 2, cluster.requests, "each stack is looked up once")
 }
