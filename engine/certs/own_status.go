@@ -15,8 +15,8 @@ import (
 	"orch/engine/state"
 )
 
-// OwnNotice is how long before its end a certificate is reported that the cluster can't renew.
-const OwnNotice = 14 * 24 * time.Hour
+// ownNotice is how long before its end a certificate is reported that the cluster can't renew.
+const ownNotice = 14 * 24 * time.Hour
 
 // Status describes a route's own certificate for one of its host names. declared has the secrets of the stack.
 func (o *Own) Status(
@@ -52,7 +52,7 @@ func (o *Own) Status(
 		add(api.OwnCertificateExpired, f.text, f.remedy)
 	case f != nil:
 		add(api.OwnCertificatePremature, f.text, f.remedy)
-	case isExpiring(leaf, now):
+	case IsExpiring(leaf, now):
 		add(api.OwnCertificateExpiring, "expires on "+minuteText(leaf.NotAfter), "a new certificate")
 	}
 	return s
@@ -81,10 +81,10 @@ func (o *Own) unusableProblem(
 	return p
 }
 
-// isExpiring reports whether a certificate should have been replaced by now. One that only lasts for days is usually
+// IsExpiring reports whether a certificate should have been replaced by now. One that only lasts for days is usually
 // renewed by a program after two thirds of that time, so it is only a problem in its last quarter.
-func isExpiring(c *x509.Certificate, now time.Time) bool {
-	return c.NotAfter.Sub(now) < min(OwnNotice, c.NotAfter.Sub(c.NotBefore)/4)
+func IsExpiring(c *x509.Certificate, now time.Time) bool {
+	return c.NotAfter.Sub(now) < min(ownNotice, c.NotAfter.Sub(c.NotBefore)/4)
 }
 
 func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 at 15:04 UTC") }

@@ -82,6 +82,6 @@ func TestAShortLivedCertificateIsNotAlwaysExpiring(t *testing.T) {
 		want              bool
 	}{{300, 15, false}, {300, 13, true}, {4, 2, false}, {5, 1, true}} {
 		leaf := &x509.Certificate{NotBefore: now.AddDate(0, 0, -c.daysOld), NotAfter: now.AddDate(0, 0, c.daysLeft)}
-		require.Equal(t, c.want, isExpiring(leaf, now), c)
+		require.Equal(t, c.want, IsExpiring(leaf, now), c)
 	}
 }

@@ -138,7 +138,7 @@ func (w *Warnings) ownCertificates(v state.View, now time.Time) (all []*api.Even
 		own := &certs.Own{View: v, Stack: svc.Stack, Open: w.Open}
 		for _, r := range svc.Spec.GetRoutes() {
 			pair, _ := own.Served(r)
-			if pair != nil && pair.Leaf.NotAfter.Sub(now) < certs.OwnNotice {
+			if pair != nil && certs.IsExpiring(pair.Leaf, now) {
 				e := expiring(r.Host, pair.Leaf.NotAfter, ownRenewalAdvice(r))
 				e.Stack = svc.Stack
 				all = append(all, e)

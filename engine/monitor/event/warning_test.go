@@ -47,7 +47,7 @@ func TestWarnings(t *testing.T) {
 	require.NoError(t, err)
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
-	own := &x509.Certificate{NotAfter: w.Now.Add(100 * day)}
+	own := &x509.Certificate{NotBefore: w.Now.Add(80 * day), NotAfter: w.Now.Add(100 * day)}
 	der, err := x509.CreateCertificate(rand.Reader, own, own, public, private)
 	require.NoError(t, err)
 	key, err := x509.MarshalPKCS8PrivateKey(private)
@@ -66,7 +66,8 @@ func TestWarnings(t *testing.T) {
 	require.NoError(t, err)
 	after(74*day, "")
 	after(76*day, "certificate.expiring acme.test")
-	after(87*day, "certificate.expiring acme.test, certificate.expiring own.test")
+	after(87*day, "certificate.expiring acme.test") // doctor also waits for the last quarter of a short lifetime
+	after(96*day, "certificate.expiring acme.test, certificate.expiring own.test")
 }
 
 func TestTheRiskOnlyFollowsTheAlarmThatCarriedIt(t *testing.T) {
