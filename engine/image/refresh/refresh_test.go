@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -189,6 +190,27 @@ func TestStandingsWithoutAPolicySayWhatSpeaksAgainstARefresh(t *testing.T) {
 
 	require.NoError(t, w.SetStack("app", api.StackStop))
 	require.Contains(t, reason(), "`orch stack start app`")
+}
+
+func TestAStandingNamesTheReleaseThatInstallsItsImage(t *testing.T) {
+	w := outdated(t, func(stack *api.StackSpec, web *api.ServiceSpec) {
+		task := &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "x:1"}
+		stack.Services = append(stack.Services,
+			&api.ServiceSpec{Name: "xdb", Mode: api.ModeReplicated, Replicas: 1, Task: task})
+		web.DependsOn = []*api.Dependency{{Service: "xdb", Condition: "ready"}}
+	})
+	// web waits for its turn behind the database, so it still has the old image.
+	newer := proto.CloneOf(w.State.View().Release("app", 1).Spec)
+	newer.Services[0].Task.Image = "web:1@" + simulate.Digest("new")
+	newer.Services[1].Task.Image = "x:2"
+	newer.Services[1].Update = &api.RolloutPolicy{Monitor: durationpb.New(time.Minute)}
+	_, err := w.Apply(newer, "run")
+	require.NoError(t, err)
+	require.NoError(t, w.Advance(time.Second))
+
+	standing := w.Standings("app")[0]
+	require.Equal(t, api.ImageOutdated, standing.State)
+	require.Contains(t, standing.Reason, "release 2 is already installing it")
 }
 
 // refreshTo makes an operator's refresh of a stack's only service.

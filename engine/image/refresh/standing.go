@@ -2,6 +2,7 @@ package refresh
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -36,6 +37,12 @@ func AddOutlooks(v state.View, standings []*api.ImageStanding, refused Refusals,
 }
 
 func (p *pass) addOutlook(standing *api.ImageStanding, u tags.Use, refused Refusals) {
+	// A service keeps its old image while it waits for its turn in a release, as behind its database.
+	if r := p.openRelease(u.Stack); r != nil && tags.Declares(r, u.Tag, standing.NewerDigest) {
+		standing.Reason = fmt.Sprintf("release %d is already installing it; `orch status %s` shows how it is going",
+			r.Number, u.Stack)
+		return
+	}
 	at, whyNot := p.outlook(u)
 	if at.IsZero() {
 		standing.Reason = cmp.Or(whyNot, p.whyNotAdvised(u, standing.NewerDigest))
@@ -47,6 +54,15 @@ func (p *pass) addOutlook(standing *api.ImageStanding, u tags.Use, refused Refus
 		return
 	}
 	standing.RefreshAt = timestamppb.New(at)
+}
+
+// openRelease returns the newest release of a stack if it is under way, or nil.
+func (p *pass) openRelease(stack string) *api.Release {
+	r := p.v.Release(stack, p.v.Stack(stack).Release)
+	if r.GetOutcome() != "" {
+		return nil
+	}
+	return r
 }
 
 // whyNotAdvised returns what an operator has to know before they install the newer image of a use without a policy, or

@@ -3,6 +3,7 @@ package tags
 import (
 	"slices"
 
+	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
@@ -11,16 +12,15 @@ import (
 // name. If the stack doesn't run that image, it has failed there, was rolled back or was replaced. The releases that
 // are no longer kept count too, as far as Stack.past_images remembers them.
 func HasHad(v state.View, stack, tag, digest string) bool {
-	image := tag + "@" + digest
-	if slices.Contains(v.Stack(stack).GetPastImages(), image) {
+	if slices.Contains(v.Stack(stack).GetPastImages(), tag+"@"+digest) {
 		return true
 	}
-	for _, r := range v.Releases(stack) {
-		for _, program := range spec.Programs(r.Spec).Services {
-			if program.Task.GetImage() == image {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.Releases(stack), func(r *api.Release) bool { return Declares(r, tag, digest) })
+}
+
+// Declares reports whether a program of a release has the image that a tag, as the playbook has it, and a digest name.
+func Declares(r *api.Release, tag, digest string) bool {
+	return slices.ContainsFunc(spec.Programs(r.Spec).Services, func(program *api.ServiceSpec) bool {
+		return program.Task.GetImage() == tag+"@"+digest
+	})
 }
