@@ -24,6 +24,15 @@ func IsNewVersion(r *api.Release) bool {
 	return IsDeploy(r) || IsRefresh(r) || isUpdate
 }
 
+// KeepsVersion reports whether a release, which may be nil, only scales or restarts services or rotates a secret.
+func KeepsVersion(r *api.Release) bool {
+	switch phrase.CauseOf(r).GetCode() {
+	case phrase.Scale(nil).Code, phrase.Restart("").Code, phrase.RotateSecret("").Code:
+		return true
+	}
+	return false
+}
+
 // OwnSource returns the source (commit and message) to show next to a release, or nil if there is nothing to show. A
 // release such as a scale or a rollback copies the source of an earlier deploy. The commit is still right then, but the
 // message was about that deploy, so it is left out.

@@ -6,7 +6,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // rollbackTarget returns the release that a rollback of a stack deploys if none is named. That is the newest one before
@@ -111,12 +110,8 @@ func lastChange(v state.View, stack string) (last *api.Release) {
 
 // isMaintenance reports whether a release scales or restarts services, rotates a secret, or rolls back one service.
 func isMaintenance(r *api.Release) bool {
-	switch phrase.CauseOf(r).GetCode() {
-	case phrase.Scale(nil).Code, phrase.Restart("").Code, phrase.RotateSecret("").Code:
-		return true
-	}
 	rollsServiceBack := len(r.Origins) > 0
-	return rollsServiceBack
+	return state.KeepsVersion(r) || rollsServiceBack
 }
 
 // originalNumber returns the number of the release that r counts as. For a rollback, that is its target, or the

@@ -12,7 +12,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
 	"orch/internal/prose"
 	"orch/internal/span"
@@ -119,61 +118,6 @@ func sum(all []*api.Symptom, of func(*api.Symptom) uint64) (n uint64) {
 		n += of(symptom)
 	}
 	return n
-}
-
-// suspectTime is how long after its rollout a version is suspected if requests fail.
-const suspectTime = 24 * time.Hour
-
-// FailureAdvice returns the next step for a service whose requests fail. The cause may be in another of its stack.
-func FailureAdvice(v state.View, svc *api.Service, now time.Time) string {
-	if node := awaitedStoppedNode(v, svc.Stack); node != "" {
-		return fmt.Sprintf("its stack needs node %s, which is drained with --stop; "+
-			"when you are done with it, run `orch node activate %[1]s`", node)
-	}
-	advice := "read `orch logs " + svc.Stack + " --since 5m`"
-	if r := v.Rollout(svc.RolloutId); isSuspect(v, svc.Stack, r, now) {
-		advice += fmt.Sprintf("; if release %d is the cause, run `orch rollback %s`", r.Release, svc.Stack)
-	}
-	return advice
-}
-
-// awaitedStoppedNode returns the name of a node that is drained with --stop, if a service of a stack has no ready task
-// and waits for it, or "".
-func awaitedStoppedNode(v state.View, stack string) string {
-	for _, svc := range v.ServicesOf(stack) {
-		tasks := v.TasksOf(svc.Id)
-		if svc.Spec.Mode == api.ModeJob || slices.ContainsFunc(tasks, state.Ready) {
-			continue
-		}
-		for _, t := range tasks {
-			obstacle := phrase.ObstacleOf(t.Wait.GetReasonPhrase())
-			if state.Wanted(t) && obstacle.Cause == api.CauseNodeStopped {
-				return obstacle.Node
-			}
-		}
-	}
-	return ""
-}
-
-// isSuspect reports whether a rollout, which may be nil, is a recent update that `orch rollback` would undo.
-func isSuspect(v state.View, stack string, r *api.Rollout, now time.Time) bool {
-	if r.GetOutcome() != api.OutcomeSucceeded || r.FromVersion == "" {
-		return false
-	}
-	release := v.Release(stack, r.Release)
-	isNewest := r.Release == v.Stack(stack).GetRelease() && state.IsNewVersion(release)
-	return isNewest && now.Sub(r.EndedAt.AsTime()) < suspectTime && canRollBack(v, release)
-}
-
-// canRollBack reports whether a stack's newest release still stands, and an earlier one has succeeded. The request
-// isn't tried, because that hashes all releases of the stack, and would do so for each of its failing services.
-func canRollBack(v state.View, newest *api.Release) bool {
-	if newest.Outcome == api.OutcomeRolledBack {
-		return false
-	}
-	return slices.ContainsFunc(v.Releases(newest.Stack), func(r *api.Release) bool {
-		return r.Number < newest.Number && r.Outcome == api.OutcomeSucceeded
-	})
 }
 
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say

@@ -14,6 +14,8 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
+	"orch/engine/spec"
+	"orch/engine/state/phrase"
 )
 
 func running(t *testing.T) *simulate.World {
@@ -146,6 +148,37 @@ func TestOnlyARecentDeploymentIsWorthARollback(t *testing.T) {
 	}
 	require.NoError(t, w.Advance(25*time.Hour))
 	require.False(t, advises(), "an old release")
+}
+
+// An operator who sees requests fail often restarts or scales the service first.
+func TestARollbackIsStillAdvisedAfterReleasesThatItGoesPast(t *testing.T) {
+	w := running(t)
+	release := func(cause *api.Phrase, svc *api.ServiceSpec) string {
+		s := &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{proto.CloneOf(svc)}}
+		spec.Normalize(s)
+		_, err := w.Propose(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
+			Release:     &api.Release{Stack: "app", Spec: s, CausePhrase: cause},
+			Versions:    map[string]string{"web": spec.Version(s.Services[0].Task)},
+			BaseRelease: w.State.View().Stack("app").Release,
+		}}})
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(10*time.Minute))
+		v := w.State.View()
+		return status.FailureAdvice(v, v.Service("app/web"), w.Now)
+	}
+	const rollback = "if release 2 is the cause, run `orch rollback app`"
+	svc := web(2)
+	svc.Ports, svc.Task.Image = nil, "app:bad"
+	require.Contains(t, release(phrase.Run, svc), rollback)
+
+	svc.Replicas = 3
+	require.Contains(t, release(phrase.Scale(phrase.Replicas("web", 2, 3)), svc), rollback)
+	require.Contains(t, release(phrase.RotateSecret("cert"), svc), rollback)
+	svc.Task.Generation++
+	require.Contains(t, release(phrase.Restart("web"), svc), rollback)
+
+	// This deployment leaves web alone, so a rollback wouldn't change it.
+	require.NotContains(t, release(phrase.Run, svc), "orch rollback")
 }
 
 func TestAProblemBeginsWithItsFirstSymptom(t *testing.T) {

@@ -31,6 +31,6 @@ func regressionAdvice(r *api.Release) string {
 	if r.Number == 1 || !state.IsNewVersion(r) || r.Phase == api.PhaseRollback {
 		return advice
 	}
-	return advice + fmt.Sprintf("; if release %d is the cause and still the newest, run `orch rollback %s`",
-		r.Number, r.Stack)
+	return advice + fmt.Sprintf("; if release %d is the cause and the stack has had no other version since, "+
+		"run `orch rollback %s`", r.Number, r.Stack)
 }
