@@ -86,7 +86,8 @@ var watchOp = op(&Func{
 		{Name: "error_rate", Kind: marginKind, Default: "0.01",
 			Doc: "Allowed increase in the fraction of failed requests: 0.01 allows a rise from 2% to 3%."},
 		{Name: "enough", Kind: intKind(1, 1<<31-1), Default: "None",
-			Doc: "Finish early once the new version has had this many requests, and does no worse."},
+			Doc: "Finish early once the new version has had this many requests, and does no worse, or as soon as it " +
+				"serves while the old version fails most requests."},
 	},
 	Example: `if not r.watch("1m", enough = 100).ok: ...`,
 }, func(_ *Replay, c *call) *api.Op {

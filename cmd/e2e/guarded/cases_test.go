@@ -258,3 +258,21 @@ func TestLongPollsHideNoPageThatHangs(t *testing.T) {
 		require.NotRegexp(t, "the old one [1-9]", r.Reason, "its long polls were still open")
 	}
 }
+
+// That is so if the release fixes an outage, or brings the password that the database has just switched to.
+func TestStepsKeepNoClientsOnAnOldVersionThatFails(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 5)
+	s.warmUp()
+	s.respond = failIf(func(r request) bool { return !r.isNew && r.number%5 > 0 })
+	s.deploy("v2")
+	s.runUntil(func() bool { return state.IsStandingBy(s.rollout()) })
+
+	var watched time.Duration
+	for _, op := range s.rollout().Journal {
+		if op.Kind == api.OpWatch && op.EndedAt != nil {
+			watched += op.EndedAt.AsTime().Sub(op.BegunAt.AsTime())
+		}
+	}
+	require.Less(t, watched, 30*time.Second, "each of the three steps has a patience of 15s")
+	requireSucceeded(t, s.finish(), "the new version failed 0 of")
+}

@@ -21,6 +21,8 @@ const (
 	overtime = 30 * time.Second
 	// fewRequests is the number of requests below which a watch says that it has seen little.
 	fewRequests = 100
+	// minOldFailures is how many requests the old version must have failed before a watch hurries to replace it.
+	minOldFailures = 5
 )
 
 // watch takes the next count of a watch once that is due, and judges it. Only the pause between counts needs a timer: a
@@ -97,6 +99,12 @@ func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
 	if s.isOvertimeOver(op) {
 		return true
 	}
+	mayEndEarly := op.Count > 0 // Count is the strategy's `enough`
+	// The old version may be what the release fixes, or have a password that its database no longer accepts. Waiting
+	// for more requests would then only prolong the outage.
+	if mayEndEarly && s.now.After(op.Watch.ExcusedUntil.AsTime()) && isOnlyOldVersionFailing(sample) {
+		return true
+	}
 	if s.now.Sub(op.Watch.ExcusedUntil.AsTime()) < probationTime {
 		return false // no request can show whether it works while its dependency is down
 	}
@@ -106,8 +114,16 @@ func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
 	if !s.now.Before(endOfWatch(op)) {
 		return sample.Finding != api.FindingSuspicious
 	}
-	hasEnoughRequests := op.Count > 0 && sample.Requests >= uint64(op.Count) // Count is the strategy's `enough`
+	hasEnoughRequests := mayEndEarly && sample.Requests >= uint64(op.Count)
 	return hasEnoughRequests && sample.Finding == ""
+}
+
+// isOnlyOldVersionFailing reports whether the old version has failed most of its requests, and the new one has had some
+// and failed none.
+func isOnlyOldVersionFailing(sample *api.Sample) bool {
+	isOldFailing := sample.OldFailures >= minOldFailures && 2*sample.OldFailures > sample.OldRequests
+	isNewServing := sample.Requests > 0 && sample.Failures == 0 && sample.Finding == ""
+	return isOldFailing && isNewServing
 }
 
 func (s *step) isOvertimeOver(op *api.Op) bool {
