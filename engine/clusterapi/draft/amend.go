@@ -306,7 +306,11 @@ func (b *Builder) Rotate(ctx context.Context, stack string, value *api.SecretVal
 	if v.CurrentSecret(value.Stack, value.Name).GetDigest() != value.Digest {
 		d.newSecrets = []*api.SecretValue{proto.CloneOf(value)}
 	}
-	return b.complete(ctx, d)
+	if _, err := b.complete(ctx, d); err != nil {
+		return nil, err
+	}
+	d.warnOfRotationGaps()
+	return d, nil
 }
 
 // keepGenerations keeps a release from undoing `orch service restart`. A restart raises the generation, and a playbook

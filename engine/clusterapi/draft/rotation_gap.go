@@ -1,0 +1,34 @@
+package draft
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+	"orch/internal/prose"
+)
+
+// warnOfRotationGaps names the services that get a secret's new value after a service that they depend on. orch can't
+// tell whether the secret is that service's password, so the warning has a condition.
+func (d *Draft) warnOfRotationGaps() {
+	if d.KeepStopped {
+		return // all services start with the new value
+	}
+	replaced := filter(d.Release.Spec.Services, d.replacesTasksOf)
+	for _, server := range replaced {
+		clients := filter(replaced, func(svc *api.ServiceSpec) bool {
+			return slices.Contains(spec.Needs(svc), server.Name)
+		})
+		if len(clients) > 0 {
+			d.warnf("Service %s gets the new value first. If that is its password, the old tasks of %s can't log in "+
+				"from then until they are replaced.", server.Name, prose.List(spec.Names(clients)))
+		}
+	}
+}
+
+// replacesTasksOf reports whether a completed draft replaces the tasks of a service that isn't a job.
+func (d *Draft) replacesTasksOf(svc *api.ServiceSpec) bool {
+	return slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
+		return c.Kind == api.KindService && c.Name == svc.Name && c.Effect == api.EffectRollout
+	})
+}
