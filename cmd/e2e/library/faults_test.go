@@ -54,6 +54,7 @@ func TestFailingCommands(t *testing.T) {
 					messages := s.runFailing(c.action, call.Name(), status)
 					now := readFiles(t, s.dir+"/volume")
 					assert.Empty(t, lostFiles(before, after, now), messages)
+					assert.NotContains(t, messages, "`orch volume restore`", "the data is intact")
 					_, _, err := s.run("set -e\n" + c.invariant)
 					assert.NoError(t, err, "%s\n%s", c.invariant, messages)
 

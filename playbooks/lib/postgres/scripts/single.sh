@@ -36,7 +36,9 @@ fi
 
 if [ -s "$PGDATA/PG_VERSION" ]; then
 	read -r version <"$PGDATA/PG_VERSION"
-	installed=$(postgres -V | sed 's/[^0-9]*\([0-9]*\).*/\1/') # not every image sets PG_MAJOR
+	# Not every image sets PG_MAJOR.
+	banner=$(postgres -V) || refuse "The image's postgres doesn't run: use another image. The data is unchanged."
+	installed=$(echo "$banner" | sed 's/[^0-9]*\([0-9]*\).*/\1/')
 	[ "$version" = "$installed" ] || refuse "The data is from PostgreSQL $version, which version $installed can't" \
 		"read. Deploy version = $version again, or fill the volume from a backup with \`orch volume restore\`."
 	# Read it here, because `set -e` has no effect within the condition below.
