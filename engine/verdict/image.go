@@ -40,13 +40,14 @@ func RefreshCommand(images []*api.ImageStanding) string {
 	if len(excepted) == 0 {
 		return command
 	}
-	// A service's name stands for its own tag and its sidecars' tags.
-	isSafe := func(service string) bool { return !slices.Contains(excepted, service) }
+	// A service's name stands for its own tag and its sidecars' tags. One name would be enough for each tag, but that
+	// of a job would hide that the command also restarts a database.
 	var names []string
 	for _, image := range advised {
-		services := servicesOfImage(image)
-		if i := slices.IndexFunc(services, isSafe); i >= 0 {
-			names = append(names, services[i])
+		for _, service := range servicesOfImage(image) {
+			if !slices.Contains(excepted, service) {
+				names = append(names, service)
+			}
 		}
 	}
 	if len(names) == 0 {

@@ -21,6 +21,7 @@ func TestTheAdvisedRefreshLeavesOutImagesWithAReason(t *testing.T) {
 	require.Equal(t, "orch stack refresh shop", command(outdated("api", ""), outdated("db", "")))
 	require.Equal(t, "orch stack refresh shop db", command(failed, outdated("db/agent", "")))
 	require.Equal(t, "orch stack refresh shop worker", command(failed, outdated("api worker", "")))
+	require.Equal(t, "orch stack refresh shop check db", command(failed, outdated("check db", "")))
 	require.Empty(t, command(failed, outdated("api", "")), "the sidecar would get its image too")
 	require.Empty(t, command(failed))
 }
