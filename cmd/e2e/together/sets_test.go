@@ -35,6 +35,12 @@ func TestAStackComesBackAsOne(t *testing.T) {
 			"orch volume recover --from n3 => (?s)files that are missing[^\n]*;\n  if node n3 comes back.*" +
 				"Recovered shop/uploads[^\n]*\nSee the warnings above[.]\nThe volumes of n3 are back",
 		},
+		"and with the files that a move has left behind since the backup": {
+			"wait 10m", "orch volume move shop/uploads n1", "down n1", "wait 10m",
+			"orch volume recover --from n1 => (?s)files that are missing.*the copy that a move left on n3.*" +
+				"`orch volume export shop/uploads --node n3 --generation 1 .*if node n1 comes back",
+			"orch volume ls --trash => shop/uploads +n3 .*moved to node",
+		},
 		"as the list of volumes advises": {
 			"down n3", "wait 1m",
 			"orch volume ls => bring node n3 back.*gone for good, `orch volume recover shop/uploads`",
