@@ -22,6 +22,9 @@ func volumeAbandon() *cobra.Command {
 			for _, row := range rows {
 				text += "This gives up the data of " + describe(row) + ".\n"
 			}
+			if rows[0].Kind == api.VolumeManaged { // orch backs up no other kind
+				text += "If it has a backup, `orch volume recover " + rows[0].Id + "` restores that instead.\n"
+			}
 			return text + "Its tasks will start on an empty volume. Abandon it?"
 		},
 		result: abandonedResult,

@@ -93,8 +93,9 @@ func trashedCopyEvent(before, after *api.Volume) *api.Event {
 func liveCopyEvent(before, after *api.Volume) *api.Event {
 	node := after.NodeName
 	if after.Missing && !before.GetMissing() {
-		return volumeEvent(after, "missing", fmt.Sprintf("its data is gone from %s: put it back, or run "+
-			"`orch volume abandon %s --node %[1]s` to start on an empty volume", node, after.Id))
+		// A row doesn't say whether it has a backup, and to advise only an empty volume would give that data up.
+		return volumeEvent(after, "missing", "its data is gone from "+node+": put it back, or run `orch doctor`, "+
+			"which says how to recover or abandon it")
 	}
 	if after.Unowned && !before.GetUnowned() {
 		return volumeEvent(after, "unowned", fmt.Sprintf("%s has a volume of this name that no cluster owns: "+

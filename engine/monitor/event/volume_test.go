@@ -48,7 +48,7 @@ func TestEventsOfVolumes(t *testing.T) {
 	change(1, "volume.unowned .*`orch volume adopt shop/data", func(v *api.Volume) { v.Unowned = true })
 	change(1, "volume.adopted", func(v *api.Volume) { v.Unowned, v.Adopted = false, true })
 	change(2, "$", func(v *api.Volume) { v.Exists, v.Mark = true, "7" })
-	change(1, "volume.missing .* n1.*`orch volume abandon shop/data", func(v *api.Volume) { v.Missing = true })
+	change(1, "volume.missing .* n1.*`orch doctor`.*recover", func(v *api.Volume) { v.Missing = true })
 	change(1, "volume.found", func(v *api.Volume) { v.Missing = false })
 	change(1, "volume.found", func(v *api.Volume) { v.NodeId = "3" })
 
