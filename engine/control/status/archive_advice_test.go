@@ -16,5 +16,6 @@ func TestAnArchiveDoesNotAdviseUndoingADeliberateChange(t *testing.T) {
 	}
 	require.Regexp(t, "^after `orch volume undelete`, a recovery .*, or a restore .*only dismiss this; otherwise, run",
 		adviceFor("run `orch exec STACK/db-archive pitr restore end-6 --yes`"))
+	require.Contains(t, adviceFor("run `orch exec STACK/db-archive pitr restore end-6 --yes`"), "has brought them back")
 	require.Equal(t, "wait for it", adviceFor("wait for it"))
 }

@@ -87,8 +87,8 @@ func (ev *Evidence) consumerAdvice(n *api.Node, s *api.Shortage, c *api.Consumer
 		return searchAdvice(s, c.Name)
 	case copyOf(c, n, ev.Volumes) == nil && copyOf(c, n, ev.Trash) != nil:
 		return "that volume is in the trash now, where it still takes up room"
-	default:
-		return "delete data in the volume, or enlarge the disk"
+	default: // the volume may be a database or its archive, which deleting files by hand would damage
+		return "enlarge the disk, or delete data through the service that uses the volume"
 	}
 }
 

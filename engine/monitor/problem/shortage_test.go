@@ -37,7 +37,7 @@ func TestShortages(t *testing.T) {
 			filling(grown(api.ConsumerVolume, "shop/data", 3*gib)), CodeDiskFilling,
 			"the root disk will be full in about 5d if its use keeps growing by 4 GiB a day; " +
 				"80% of 100 GiB is in use; in the last 24h, volume shop/data has grown by 3 GiB",
-			"delete data in the volume, or enlarge the disk",
+			"enlarge the disk, or delete data through the service that uses the volume",
 		},
 		{
 			filling(grown(api.ConsumerLog, "shop/web.1#3", 3*gib)), CodeDiskFilling,
@@ -153,7 +153,7 @@ func TestAdviceForAVolumeThatFillsItsDisk(t *testing.T) {
 		Row: &api.Volume{Id: "shop/data", Kind: api.VolumeManaged, NodeId: node.Id, NodeName: node.Name, Exists: true},
 	}
 	ev.Volumes = []*api.VolumeStatus{status}
-	require.Equal(t, "delete data in the volume, or enlarge the disk", advice(), "it can't move")
+	require.Regexp(t, "^enlarge the disk, or delete data through the service [^`]*$", advice(), "it can't move")
 
 	status.MoreRoom = &api.Advice{Steps: []*api.AdviceStep{{Command: "orch volume move shop/data b"}}}
 	require.Contains(t, advice(), "`orch volume move shop/data b`")
@@ -163,7 +163,7 @@ func TestAdviceForAVolumeThatFillsItsDisk(t *testing.T) {
 	ev.Volumes, ev.Trash = nil, ev.Volumes
 	require.Contains(t, advice(), "orch volume purge")
 	require.NotContains(t, advice(), "move")
-	require.NotContains(t, advice(), "delete data in the volume")
+	require.NotContains(t, advice(), "delete data")
 
 	node.Facts.Shortages[0].Consumers = nil // no task uses the disk any more
 	require.Contains(t, advice(), "orch volume purge")
