@@ -2,7 +2,6 @@ package problem
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -77,17 +76,6 @@ func (ev *Evidence) examineVersions(add func(Finding)) {
 	problem := "they run different versions of orch: " + strings.Join(groups, "; ")
 	f := subject(KindCluster, "").finding(CodeMixedVersions, problem, "run `orch upgrade`")
 	add(f.called("nodes").planned()) // an upgrade is probably under way
-}
-
-func (ev *Evidence) examineCertificates(add func(Finding)) {
-	for _, r := range ev.Routes {
-		if c := r.Certificate; c.GetState() == api.CertificateFailing {
-			advice := fmt.Sprintf("run `orch route check %s`; if its checks pass, the cause may be at the CA. "+
-				"orch keeps trying, and `orch route retry %[1]s` tries at once", r.Host)
-			add(subject(KindRoute, r.Host).finding(CodeCertificateNotRenewed,
-				"its certificate can't be renewed: "+c.Reason, advice).withRemedy(RemedyRetryRoute))
-		}
-	}
 }
 
 func (ev *Evidence) examineWebhooks(add func(Finding)) {
