@@ -81,8 +81,7 @@ func (ev *Evidence) consumerAdvice(n *api.Node, s *api.Shortage, c *api.Consumer
 		return "the task writes outside its volumes; delete those files with `orch exec " + shellwords.Quote(c.Name) +
 			"`, or enlarge the disk"
 	case c.Kind == api.ConsumerLog:
-		return "`orch logs " + shellwords.Quote(c.Name) + " --tail 20` shows what it writes; " +
-			"a lower `max-size` in its option `log` limits that"
+		return logAdvice(c.Name, isContainer && s.IsExhausted())
 	case isHostFolder(c):
 		return searchAdvice(s, c.Name)
 	case copyOf(c, n, ev.Volumes) == nil && copyOf(c, n, ev.Trash) != nil:
@@ -90,6 +89,18 @@ func (ev *Evidence) consumerAdvice(n *api.Node, s *api.Shortage, c *api.Consumer
 	default: // the volume may be a database or its archive, which deleting files by hand would damage
 		return "enlarge the disk, or delete data through the service that uses the volume"
 	}
+}
+
+// logAdvice says how to limit the log of a task. That takes a deployment, whose containers can't be created while
+// Docker's disk is full.
+func logAdvice(task string, isDockerFull bool) string {
+	advice := "`orch logs " + shellwords.Quote(task) + " --tail 20` shows what it writes; " +
+		"a lower `max-size` in its option `log` limits that"
+	if !isDockerFull {
+		return advice
+	}
+	return advice + "; to make room for that deployment, first discard the log on its host with `docker ps -qf " +
+		shellwords.Quote("label=orch.task="+task) + " | xargs docker inspect -f '{{.LogPath}}' | xargs truncate -s 0`"
 }
 
 // copyOf returns the status of the volume that a consumer on a node stands for, or nil.

@@ -172,3 +172,17 @@ func TestAdviceForAVolumeThatFillsItsDisk(t *testing.T) {
 	node.Facts.Runtimes[0].FullFolders = []string{"/var/lib/docker"}
 	require.Contains(t, advice(), "orch volume purge")
 }
+
+func TestALogThatHasFilledDockersDiskHasToGoBeforeADeployment(t *testing.T) {
+	ev := healthy()
+	ev.Stacks[0].Services[0].Runtime = api.RuntimeDocker
+	const service = "shop/web"
+	disk := &api.Shortage{
+		Resource: api.ResourceDisk, Path: "/var/lib/docker", Used: 99 * gib, Total: 100 * gib, NearlyFull: true,
+		Consumers: []*api.Consumer{{Kind: api.ConsumerLog, Name: service + ".1#1", Service: service, Amount: 90 * gib}},
+	}
+	ev.Nodes[0].Facts.Shortages = []*api.Shortage{disk}
+	require.NotContains(t, ev.Examine()[0].Advice, "truncate")
+	disk.Used = disk.Total
+	require.Contains(t, ev.Examine()[0].Advice, "| xargs truncate -s 0`")
+}
