@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -25,6 +26,16 @@ func Statuses(v state.View, now time.Time) map[string]*api.CertificateStatus {
 		all[name] = all[wildcard]
 	}
 	return all
+}
+
+// HasValid reports whether the cluster has been issued a certificate for a host name, or for its wildcard, that hasn't
+// expired. No route needs to have the name yet.
+func HasValid(v state.View, name string, now time.Time) bool {
+	c := v.Certificate(name)
+	if _, parent, hasParent := strings.Cut(name, "."); c == nil && hasParent {
+		c = v.Certificate("*." + parent)
+	}
+	return isIssued(c) && c.ExpiresAt.AsTime().After(now)
 }
 
 // status returns the state of one name's certificate, which is pending unless a case below says otherwise. Obstacles

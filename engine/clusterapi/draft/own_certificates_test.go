@@ -90,3 +90,15 @@ func TestAnUnusablePairDoesNotReplaceAnIssuedCertificate(t *testing.T) {
 	require.ErrorContains(t, err, `route "x.a.test" would stop working, as the key in secret "key" doesn't match`)
 	h.commit(h.routedDraft(api.TLSSecret, chain, key, "", "x.a.test"))
 }
+
+func TestAWorkingRouteIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
+	chain, key := newPairFiles(t)
+	for _, tls := range []string{api.TLSSecret, api.TLSOff} {
+		h := newHistory(t)
+		h.commit(h.routedDraft(tls, chain, key, "", "x.a.test"))
+		d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
+		require.Len(t, d.Warnings, 1)
+		require.Contains(t, d.Warnings[0], "route x.a.test: it has no certificate until the CA has issued")
+		require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
+	}
+}

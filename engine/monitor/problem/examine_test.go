@@ -144,7 +144,7 @@ func TestDoctor(t *testing.T) {
 			p.Stacks[0].Services[0].Want, p.Stacks[0].Services[0].OnlyNode = 6, "b"
 			p.Stacks[0].Services[0].Ready = 6
 		},
-		"route shop.test: its first certificate can't be issued: rate limit": func(p *Evidence) {
+		"route shop.test: HTTPS fails, because its first certificate can't be issued: rate limit": func(p *Evidence) {
 			p.Routes[0].Certificate = &api.CertificateStatus{State: api.CertificateFailing, Reason: "rate limit"}
 		},
 		"node b: a network check failed (overlay to a, and 1 more): no reply": func(p *Evidence) {

@@ -19,7 +19,7 @@ func (ev *Evidence) examineCertificates(add func(Finding)) {
 		var problem string
 		switch {
 		case c.ExpiresAt == nil:
-			problem = "its first certificate can't be issued"
+			problem = "HTTPS fails, because its first certificate can't be issued"
 		case hasExpired:
 			problem = "its certificate has expired, and can't be renewed"
 		default:

@@ -1,0 +1,33 @@
+package draft
+
+import (
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/certs"
+	"orch/engine/spec"
+	"orch/engine/state"
+)
+
+// warnOfFirstCertificates names the host names that work now, and that a draft leaves without a certificate until a CA
+// has issued one. old is what the stack runs.
+func (d *Draft) warnOfFirstCertificates(v state.View, old *api.StackSpec) {
+	if v.Stack(d.Release.Stack).GetStopped() {
+		return
+	}
+	var served []string
+	for _, r := range routesOf(old) {
+		if r.Tls != api.TLSAcme {
+			served = append(served, spec.RouteNames(r)...)
+		}
+	}
+	for _, r := range routesOf(d.Release.Spec) {
+		needsFirst := r.Tls == api.TLSAcme && !certs.HasValid(v, r.Host, time.Now())
+		if needsFirst && slices.Contains(served, r.Host) {
+			d.warnOfRoute(r, "it has no certificate until the CA has issued the first one, so HTTPS fails "+
+				"meanwhile, usually for some seconds", "make sure that its DNS points to the cluster, and that the CA "+
+				"reaches port 80 or 443; if no certificate arrives, run `orch rollback "+d.Release.Stack+"`")
+		}
+	}
+}
