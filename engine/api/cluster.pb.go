@@ -237,8 +237,9 @@ type EngineStatus struct {
 	Version       string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
 	Heard         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=heard,proto3" json:"heard,omitempty"` // when it last announced itself
 	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"`    // what is wrong with its log, until it votes again
-	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"` // name of the engine that has forwarded its announcements for some seconds, if any
+	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"`                                // what is wrong with its log, until it votes again
+	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"`                             // name of the engine that has forwarded its announcements for some seconds, if any
+	CannotWrite   bool                   `protobuf:"varint,11,opt,name=cannot_write,json=cannotWrite,proto3" json:"cannot_write,omitempty"` // writes to its log fail, so it helps neither to commit nor to elect a leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -341,6 +342,13 @@ func (x *EngineStatus) GetThrough() string {
 		return x.Through
 	}
 	return ""
+}
+
+func (x *EngineStatus) GetCannotWrite() bool {
+	if x != nil {
+		return x.CannotWrite
+	}
+	return false
 }
 
 type PlanRequest struct {
@@ -12645,7 +12653,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"clockDoubt\x12\x16\n" +
 	"\x06stacks\x18\x0e \x03(\tR\x06stacks\x122\n" +
 	"\amax_ttl\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\x06maxTtl\x12\x17\n" +
-	"\acut_off\x18\x10 \x01(\bR\x06cutOff\"\x9b\x02\n" +
+	"\acut_off\x18\x10 \x01(\bR\x06cutOff\"\xbe\x02\n" +
 	"\fEngineStatus\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -12657,7 +12665,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
 	"\x06damage\x18\t \x01(\tR\x06damage\x12\x18\n" +
 	"\athrough\x18\n" +
-	" \x01(\tR\athrough\"\x94\x02\n" +
+	" \x01(\tR\athrough\x12!\n" +
+	"\fcannot_write\x18\v \x01(\bR\vcannotWrite\"\x94\x02\n" +
 	"\vPlanRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +

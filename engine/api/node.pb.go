@@ -347,12 +347,13 @@ type AnnounceRequest struct {
 	Applied       uint64                 `protobuf:"varint,3,opt,name=applied,proto3" json:"applied,omitempty"`                         // index of the last log entry applied
 	CommandSet    uint32                 `protobuf:"varint,4,opt,name=command_set,json=commandSet,proto3" json:"command_set,omitempty"` // newest one it supports
 	Version       string                 `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`
-	Unfit         string                 `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`                             // why it can't do its work, and shouldn't lead; empty: it can
-	ClockAhead    *durationpb.Duration   `protobuf:"bytes,7,opt,name=clock_ahead,json=clockAhead,proto3" json:"clock_ahead,omitempty"` // lower bound of its clock's lead over the leader's
-	Rejoining     bool                   `protobuf:"varint,8,opt,name=rejoining,proto3" json:"rejoining,omitempty"`                    // it has replaced a damaged log, and must not vote yet
-	Repaired      string                 `protobuf:"bytes,9,opt,name=repaired,proto3" json:"repaired,omitempty"`                       // damage that it has recently repaired by itself
-	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"`                        // the leader fills it in: name of the engine that has forwarded this, if any
-	Leaderless    bool                   `protobuf:"varint,11,opt,name=leaderless,proto3" json:"leaderless,omitempty"`                 // its raft knows no leader
+	Unfit         string                 `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`                                  // why it can't do its work, and shouldn't lead; empty: it can
+	ClockAhead    *durationpb.Duration   `protobuf:"bytes,7,opt,name=clock_ahead,json=clockAhead,proto3" json:"clock_ahead,omitempty"`      // lower bound of its clock's lead over the leader's
+	Rejoining     bool                   `protobuf:"varint,8,opt,name=rejoining,proto3" json:"rejoining,omitempty"`                         // it has replaced a damaged log, and must not vote yet
+	Repaired      string                 `protobuf:"bytes,9,opt,name=repaired,proto3" json:"repaired,omitempty"`                            // damage that it has recently repaired by itself
+	Through       string                 `protobuf:"bytes,10,opt,name=through,proto3" json:"through,omitempty"`                             // the leader fills it in: name of the engine that has forwarded this, if any
+	Leaderless    bool                   `protobuf:"varint,11,opt,name=leaderless,proto3" json:"leaderless,omitempty"`                      // its raft knows no leader
+	CannotWrite   bool                   `protobuf:"varint,12,opt,name=cannot_write,json=cannotWrite,proto3" json:"cannot_write,omitempty"` // writes to its log fail, as on a full disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -460,6 +461,13 @@ func (x *AnnounceRequest) GetThrough() string {
 func (x *AnnounceRequest) GetLeaderless() bool {
 	if x != nil {
 		return x.Leaderless
+	}
+	return false
+}
+
+func (x *AnnounceRequest) GetCannotWrite() bool {
+	if x != nil {
+		return x.CannotWrite
 	}
 	return false
 }
@@ -1358,7 +1366,7 @@ const file_engine_api_node_proto_rawDesc = "" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xf7\x02\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xa0\x03\n" +
 	"\x0fAnnounceRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
@@ -1375,7 +1383,8 @@ const file_engine_api_node_proto_rawDesc = "" +
 	" \x01(\tB\x04\x88\xb5\x18\x0eR\athrough\x12$\n" +
 	"\n" +
 	"leaderless\x18\v \x01(\bB\x04\x88\xb5\x18\x0eR\n" +
-	"leaderless\"\xb3\x01\n" +
+	"leaderless\x12'\n" +
+	"\fcannot_write\x18\f \x01(\bB\x04\x88\xb5\x18\x0eR\vcannotWrite\"\xb3\x01\n" +
 	"\x10AnnounceResponse\x123\n" +
 	"\n" +
 	"membership\x18\x01 \x01(\v2\x13.orch.v1.MembershipR\n" +

@@ -63,7 +63,7 @@ func losesQuorum(engines []*api.EngineStatus, lost string) bool {
 		switch e.State {
 		case api.EngineLeader, api.EngineVoter:
 			voters++
-			if e.NodeId != lost {
+			if e.NodeId != lost && !e.CannotWrite {
 				remaining++
 			}
 		case api.EngineUnreachable:

@@ -25,7 +25,7 @@ import (
 func (m *Member) announcement() *api.AnnounceRequest {
 	return &api.AnnounceRequest{
 		NodeId: m.ID, Address: m.Address, Applied: m.Store.Applied(), CommandSet: state.CommandSet,
-		Version: m.Version, Unfit: m.WhyUnfit(),
+		Version: m.Version, Unfit: m.WhyUnfit(), CannotWrite: m.Store.CannotWrite(),
 		Rejoining: m.Store.Rejoining(), Repaired: m.Store.Repaired(),
 	}
 }

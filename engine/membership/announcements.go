@@ -108,6 +108,7 @@ func (h *announcements) forQuorum() map[string]quorum.Announcement {
 	for id, a := range h.all {
 		out[id] = quorum.Announcement{
 			At: a.at, Address: a.Address, Applied: a.Applied, Rejoining: a.Rejoining, IsCutOff: a.lastingDetour() != "",
+			CannotWrite: a.CannotWrite,
 		}
 	}
 	return out

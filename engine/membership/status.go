@@ -83,6 +83,7 @@ func (m *Member) describeAnnouncement(s *api.EngineStatus) {
 	}
 	if a := m.announcements.recent(s.NodeId); a != nil {
 		s.Through = a.lastingDetour()
+		s.CannotWrite = a.CannotWrite
 	}
 	if s.State == api.EngineVoter && !m.announcements.isPresumedUp(s.NodeId) {
 		s.State, s.Reason = api.EngineUnreachable, "no recent announcement"

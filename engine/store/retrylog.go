@@ -115,6 +115,12 @@ func (r *retryLog) setErrorLocked(err error) {
 	r.err = err
 }
 
+// CannotWrite reports whether writes to the log fail, and are being retried.
+func (s *Store) CannotWrite() bool {
+	_, err := s.disk.writeFailure()
+	return err != nil
+}
+
 // writeFailure returns a channel that is closed when writes fail, and the error while they do.
 func (r *retryLog) writeFailure() (<-chan struct{}, error) {
 	r.mu.Lock()

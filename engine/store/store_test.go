@@ -278,8 +278,14 @@ func TestDiskThatTakesNoWrites(t *testing.T) {
 			t.Errorf("it has waited for raft, although the failure was known: %v", err)
 		}
 	}
+	if !s.CannotWrite() {
+		t.Error("it doesn't say that it can't write")
+	}
 	set(nil)
 	eventually(t, func() bool { _, err := s.Propose(t.Context(), putNode("after")); return err == nil })
+	if s.CannotWrite() {
+		t.Error("it still says that it can't write")
+	}
 	if v := s.View(); v.Node("before") == nil || v.Node("during") == nil || v.Node("after") == nil {
 		t.Errorf("got %v", v.Nodes())
 	}

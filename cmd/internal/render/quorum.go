@@ -11,7 +11,7 @@ import (
 // Quorum returns how many engines a cluster has and how many of them may fail.
 func Quorum(engines []*api.EngineStatus) string {
 	all := 0
-	var unreachable []string
+	var unreachable, unwritable []string
 	for _, e := range engines {
 		if e.Name == "" { // it is leaving
 			continue
@@ -19,14 +19,21 @@ func Quorum(engines []*api.EngineStatus) string {
 		all++
 		if e.State == api.EngineUnreachable {
 			unreachable = append(unreachable, e.Name)
+		} else if e.CannotWrite {
+			unwritable = append(unwritable, e.Name)
 		}
 	}
 	spare := (all - 1) / 2
 	text := fmt.Sprintf("%s: %d of %d may fail", cli.Counted(all, "engine"), spare, all)
-	switch {
-	case len(unreachable) > 0:
+	if len(unreachable) > 0 {
 		text += fmt.Sprintf(", and %s can't be reached", strings.Join(unreachable, ", "))
-		if len(unreachable) == spare {
+	}
+	if len(unwritable) > 0 {
+		text += fmt.Sprintf(", and %s can't write to the log", strings.Join(unwritable, ", "))
+	}
+	switch failed := len(unreachable) + len(unwritable); {
+	case failed > 0:
+		if failed == spare {
 			text += ", so no other may"
 		}
 	case all%2 == 0:

@@ -168,7 +168,7 @@ func quorumWarnings(n *api.Node, engines []*api.EngineStatus) []string {
 			continue
 		}
 		voters++
-		if e.State != api.EngineUnreachable {
+		if e.State != api.EngineUnreachable && !e.CannotWrite {
 			working++
 		}
 	}

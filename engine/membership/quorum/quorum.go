@@ -30,6 +30,8 @@ type Announcement struct {
 	// IsCutOff means that its announcements keep arriving through another engine. Raft has no such detour, so the
 	// leader can't count on its vote.
 	IsCutOff bool
+	// CannotWrite means that writes to its log fail. It stores neither entries nor votes then.
+	CannotWrite bool
 }
 
 const (
@@ -78,7 +80,7 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 			return &Step{Action: Remove, ID: s.ID}
 		case fresh && a.Address != s.Address:
 			return &Step{Action: Move, ID: s.ID, Address: a.Address, Voter: s.Voter}
-		case fresh && !s.Voter && !a.IsCutOff && a.hasCaughtUp(applied):
+		case fresh && !s.Voter && a.canVote() && a.hasCaughtUp(applied):
 			return &Step{Action: Promote, ID: s.ID, Address: s.Address, Voter: true}
 		}
 	}
@@ -89,6 +91,9 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 	}
 	return nil
 }
+
+// canVote reports whether the leader can count on an engine to store its entries.
+func (a Announcement) canVote() bool { return !a.IsCutOff && !a.CannotWrite }
 
 // hasCaughtUp reports whether an engine has all that it needs to vote, given the index that the leader has applied.
 func (a Announcement) hasCaughtUp(applied uint64) bool {
@@ -129,18 +134,23 @@ func Removal(id string, nodes []*api.Node, servers []Server, announced map[strin
 // checkQuorum returns an error unless a majority of the voters that remain after a removal can be reached.
 func checkQuorum(voters []Server, announced map[string]Announcement, now time.Time) error {
 	reachable := 0
+	condition := "can be reached"
 	for _, s := range voters {
-		if a, fresh := lastAnnouncement(announced, s.ID, now); fresh && !a.IsCutOff {
+		a, fresh := lastAnnouncement(announced, s.ID, now)
+		if fresh && a.canVote() {
 			reachable++
+		}
+		if fresh && a.CannotWrite {
+			condition = "can be reached and write to the log"
 		}
 	}
 	switch {
 	case len(voters) == 0:
 		return fmt.Errorf("it is the only engine: promote another node first")
 	case reachable < majority(len(voters)):
-		return fmt.Errorf("only %d of the other %s can be reached, fewer than a majority: without it the cluster "+
+		return fmt.Errorf("only %d of the other %s %s, fewer than a majority: without it the cluster "+
 			"would lose its quorum; bring an engine back, or promote another node first",
-			reachable, engines(len(voters)))
+			reachable, engines(len(voters)), condition)
 	}
 	return nil
 }

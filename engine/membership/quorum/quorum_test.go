@@ -89,6 +89,13 @@ func withCutOff(id string, all map[string]quorum.Announcement) map[string]quorum
 	return all
 }
 
+func withFullDisk(id string, all map[string]quorum.Announcement) map[string]quorum.Announcement {
+	a := all[id]
+	a.CannotWrite = true
+	all[id] = a
+	return all
+}
+
 func TestRemoval(t *testing.T) {
 	three := []quorum.Server{voter("a"), voter("b"), voter("c")}
 	for name, tc := range map[string]struct {
@@ -102,6 +109,8 @@ func TestRemoval(t *testing.T) {
 		"a live one while another is dead": {"a", three, heard("a", "b"), false},
 		"one while another is cut off":     {"c", three, withCutOff("b", heard("a", "b", "c")), false},
 		"the one that is cut off":          {"b", three, withCutOff("b", heard("a", "b", "c")), true},
+		"one while another can't write":    {"c", three, withFullDisk("b", heard("a", "b", "c")), false},
+		"the one that can't write":         {"b", three, withFullDisk("b", heard("a", "b", "c")), true},
 		"one of two":                       {"b", three[:2], heard("a", "b"), true},
 		"the live one of two":              {"b", three[:2], heard("b"), false},
 		"the last":                         {"a", three[:1], heard("a"), false},
