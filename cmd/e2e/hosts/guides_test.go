@@ -20,6 +20,7 @@ var withoutStandIn = map[string]string{
 	"prometheus.example.com": "Prometheus",
 	"NPM_TOKEN":              "the reader's Dockerfile",
 	"shop-db:1":              "a database that elects its primary",
+	"nightly = refresh(":     "a registry, as in TestPatchesArriveByThemselves",
 }
 
 // guideImages creates the stand-ins. The reader's own programs respond with 200 on each port that the guides give them.
