@@ -99,8 +99,10 @@ func logAdvice(task string, isDockerFull bool) string {
 	if !isDockerFull {
 		return advice
 	}
-	return advice + "; to make room for that deployment, first discard the log on its host with `docker ps -qf " +
-		shellwords.Quote("label=orch.task="+task) + " | xargs docker inspect -f '{{.LogPath}}' | xargs truncate -s 0`"
+	// The older files of a log have a suffix. For a driver without a LogPath, xargs runs nothing.
+	command := "docker ps -qf " + shellwords.Quote("label=orch.task="+task) +
+		` | xargs docker inspect -f '{{.LogPath}}' | xargs -I{} sh -c 'truncate -s 0 "$0"*' {}`
+	return advice + "; to make room for that deployment, first discard the log on its host with `" + command + "`"
 }
 
 // copyOf returns the status of the volume that a consumer on a node stands for, or nil.

@@ -184,5 +184,5 @@ func TestALogThatHasFilledDockersDiskHasToGoBeforeADeployment(t *testing.T) {
 	ev.Nodes[0].Facts.Shortages = []*api.Shortage{disk}
 	require.NotContains(t, ev.Examine()[0].Advice, "truncate")
 	disk.Used = disk.Total
-	require.Contains(t, ev.Examine()[0].Advice, "| xargs truncate -s 0`")
+	require.Contains(t, ev.Examine()[0].Advice, "first discard the log on its host with `docker ps")
 }
