@@ -137,7 +137,8 @@ func (p *Plane) explainFailures(
 		}
 		f.Text = c.explain(err)
 		isTaskTraffic := f.What == api.CheckDNS || f.What == api.CheckOverlay
-		hasKnownCause := c.transient() != "" || peer.GetSuspect() || c.isDelayed || c.lacksDescriptors
+		isPeerSlowOrSilent := peer.GetSuspect() || c.isDelayed
+		hasKnownCause := c.transient() != "" || isPeerSlowOrSilent || c.lacksDescriptors
 		// Only these checks test traffic on orch's own devices, which is all that Admission.Explain knows about. They
 		// only run with p.networks, so that isn't nil below.
 		if isTaskTraffic && !hasKnownCause {

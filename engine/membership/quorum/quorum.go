@@ -75,12 +75,13 @@ func Next(nodes []*api.Node, servers []Server, announced map[string]Announcement
 	for _, s := range servers {
 		known[s.ID] = true
 		a, fresh := lastAnnouncement(announced, s.ID, now)
+		isReadyToVote := fresh && a.canVote() && a.hasCaughtUp(applied)
 		switch {
 		case !wanted[s.ID]:
 			return &Step{Action: Remove, ID: s.ID}
 		case fresh && a.Address != s.Address:
 			return &Step{Action: Move, ID: s.ID, Address: a.Address, Voter: s.Voter}
-		case fresh && !s.Voter && a.canVote() && a.hasCaughtUp(applied):
+		case !s.Voter && isReadyToVote:
 			return &Step{Action: Promote, ID: s.ID, Address: s.Address, Voter: true}
 		}
 	}
