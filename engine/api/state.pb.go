@@ -5414,8 +5414,10 @@ type Sample struct {
 	OldFailures uint64 `protobuf:"varint,8,opt,name=old_failures,json=oldFailures,proto3" json:"old_failures,omitempty"`
 	// What the count says about the new version; empty: nothing speaks against it.
 	// unproven | suspicious | worse | broken | both_failing
-	Finding       string   `protobuf:"bytes,9,opt,name=finding,proto3" json:"finding,omitempty"`
-	SilentNodes   []string `protobuf:"bytes,10,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"` // ids of the nodes that the count lacks
+	Finding     string   `protobuf:"bytes,9,opt,name=finding,proto3" json:"finding,omitempty"`
+	SilentNodes []string `protobuf:"bytes,10,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"` // ids of the nodes that the count lacks
+	// How many of the requests to the new version have got a good response. Others may still be waiting for theirs.
+	Served        uint64 `protobuf:"varint,11,opt,name=served,proto3" json:"served,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5518,6 +5520,13 @@ func (x *Sample) GetSilentNodes() []string {
 		return x.SilentNodes
 	}
 	return nil
+}
+
+func (x *Sample) GetServed() uint64 {
+	if x != nil {
+		return x.Served
+	}
+	return 0
 }
 
 // WatchProgress is what an op of kind watch remembers between its counts.
@@ -7768,7 +7777,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\tstops_end\x18# \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bstopsEnd\x1a9\n" +
 	"\vPlacesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x03\n" +
 	"\x06Sample\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x0e\n" +
 	"\x02ok\x18\x02 \x01(\bR\x02ok\x12\x16\n" +
@@ -7780,7 +7789,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fold_failures\x18\b \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\voldFailures\x12\"\n" +
 	"\afinding\x18\t \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\afinding\x12+\n" +
 	"\fsilent_nodes\x18\n" +
-	" \x03(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\vsilentNodesB\b\n" +
+	" \x03(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\vsilentNodes\x12 \n" +
+	"\x06served\x18\v \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06servedB\b\n" +
 	"\x06_value\"\x91\x04\n" +
 	"\rWatchProgress\x12I\n" +
 	"\rrecheck_since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\frecheckSince\x12/\n" +

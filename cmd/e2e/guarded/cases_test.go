@@ -276,3 +276,23 @@ func TestStepsKeepNoClientsOnAnOldVersionThatFails(t *testing.T) {
 	require.Less(t, watched, 30*time.Second, "each of the three steps has a patience of 15s")
 	requireSucceeded(t, s.finish(), "the new version failed 0 of")
 }
+
+func TestAVersionThatHangsIsNoFixForAnOldOneThatFails(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 50)
+	s.warmUp()
+	s.respond = func(r request) response {
+		switch {
+		case r.isNew:
+			return response{ledger.Abandoned, 5 * time.Minute}
+		case r.number%5 > 1:
+			return failed
+		}
+		return served
+	}
+	s.deploy("v2")
+	s.runUntil(func() bool { return state.TrafficOf(s.rollout()).New > 0 })
+	first := state.TrafficOf(s.rollout()).New
+	began := s.world.Now
+	s.runUntil(func() bool { return state.TrafficOf(s.rollout()).New != first })
+	require.Greater(t, s.world.Now.Sub(began), 10*time.Second, "no request has been answered, or has hung yet")
+}

@@ -118,11 +118,11 @@ func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
 	return hasEnoughRequests && sample.Finding == ""
 }
 
-// isOnlyOldVersionFailing reports whether the old version has failed most of its requests, and the new one has had some
-// and failed none.
+// isOnlyOldVersionFailing reports whether the old version has failed most of its requests, while the new one has served
+// most of its own and failed none. A request that is still waiting says nothing, as it may never get a response.
 func isOnlyOldVersionFailing(sample *api.Sample) bool {
 	isOldFailing := sample.OldFailures >= minOldFailures && 2*sample.OldFailures > sample.OldRequests
-	isNewServing := sample.Requests > 0 && sample.Failures == 0 && sample.Finding == ""
+	isNewServing := 2*sample.Served > sample.Requests && sample.Failures == 0 && sample.Finding == ""
 	return isOldFailing && isNewServing
 }
 

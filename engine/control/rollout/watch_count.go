@@ -68,6 +68,7 @@ func sampleOf(verdict traffic.Verdict, silent []string) *api.Sample {
 		Ok: true, Finding: verdict.Finding, SilentNodes: silent, Reason: failureDetails(verdict),
 		Requests: uint64(verdict.New.Requests() - verdict.New.Fresh), Failures: uint64(verdict.New.Failures()),
 		OldRequests: uint64(verdict.Old.Requests() - verdict.Old.Fresh), OldFailures: uint64(verdict.OldFailures()),
+		Served: uint64(verdict.New.Served + verdict.New.Slow),
 	}
 	if verdict.HasUsualStalls() {
 		sample.Failures, sample.OldFailures = uint64(verdict.New.Errors()), uint64(verdict.Old.Errors())
