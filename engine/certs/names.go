@@ -44,8 +44,7 @@ func splitByWildcard(v state.View) (ownSources, wildcardOf map[string]string) {
 		if takenOver[name] || v.Certificate(name) != nil {
 			continue
 		}
-		_, parent, _ := strings.Cut(name, ".")
-		wildcard := "*." + parent
+		wildcard := wildcardFor(name)
 		// A wildcard never covers itself: it only gets here without a row, so it isn't issued.
 		if ownSources[wildcard] == source && isIssued(v.Certificate(wildcard)) {
 			wildcardOf[name] = wildcard
@@ -53,6 +52,12 @@ func splitByWildcard(v state.View) (ownSources, wildcardOf map[string]string) {
 		}
 	}
 	return ownSources, wildcardOf
+}
+
+// wildcardFor returns the wildcard that matches a host name.
+func wildcardFor(name string) string {
+	_, parent, _ := strings.Cut(name, ".")
+	return "*." + parent
 }
 
 // issuers returns the ids of the issuers for a source of certificates, in the order in which they are tried.

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/url"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -28,12 +27,12 @@ func Statuses(v state.View, now time.Time) map[string]*api.CertificateStatus {
 	return all
 }
 
-// HasValid reports whether the cluster has been issued a certificate for a host name, or for its wildcard, that hasn't
-// expired. No route needs to have the name yet.
+// HasValid reports whether a route with api.TLSAcme would have a certificate for a host name at once. That is the
+// name's own, or its wildcard's under the rule of splitByWildcard. No route needs to have the name yet.
 func HasValid(v state.View, name string, now time.Time) bool {
 	c := v.Certificate(name)
-	if _, parent, hasParent := strings.Cut(name, "."); c == nil && hasParent {
-		c = v.Certificate("*." + parent)
+	if wildcard := wildcardFor(name); c == nil && Names(v)[wildcard] == api.TLSAcme {
+		c = v.Certificate(wildcard)
 	}
 	return isIssued(c) && c.ExpiresAt.AsTime().After(now)
 }

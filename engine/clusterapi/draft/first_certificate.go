@@ -23,11 +23,25 @@ func (d *Draft) warnOfFirstCertificates(v state.View, old *api.StackSpec) {
 		}
 	}
 	for _, r := range routesOf(d.Release.Spec) {
-		needsFirst := r.Tls == api.TLSAcme && !certs.HasValid(v, r.Host, time.Now())
-		if needsFirst && slices.Contains(served, r.Host) {
-			d.warnOfRoute(r, "it has no certificate until the CA has issued the first one, so HTTPS fails "+
-				"meanwhile, usually for some seconds", "make sure that its DNS points to the cluster, and that the CA "+
-				"reaches port 80 or 443; if no certificate arrives, run `orch rollback "+d.Release.Stack+"`")
+		if r.Tls != api.TLSAcme {
+			continue
+		}
+		for _, name := range spec.RouteNames(r) {
+			if slices.Contains(served, name) && !certs.HasValid(v, name, time.Now()) {
+				d.warnOfFirstCertificate(r, name)
+			}
 		}
 	}
+}
+
+func (d *Draft) warnOfFirstCertificate(r *api.RouteSpec, name string) {
+	subject := name
+	if name == r.Host {
+		subject = "it" // the warning begins with the route's host name
+	}
+	problem := subject + " has no certificate until the CA has issued the first one, so HTTPS fails meanwhile, " +
+		"usually for some seconds"
+	advice := "make sure that its DNS points to the cluster, and that the CA reaches port 80 or 443; " +
+		"if no certificate arrives, run `orch rollback " + d.Release.Stack + "`"
+	d.warnOfRoute(r, problem, advice)
 }

@@ -102,3 +102,18 @@ func TestAWorkingRouteIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 		require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
 	}
 }
+
+func TestARedirectedNameIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
+	chain, key := newPairFiles(t)
+	h := newHistory(t)
+	h.commit(h.routedDraft(api.TLSSecret, chain, key, "", "old.a.test"))
+	old := h.b.View().Release("app", 1).Spec
+	d, err := h.routedDraft(api.TLSAcme, chain, key, "", "new.a.test")
+	require.NoError(t, err)
+	require.Empty(t, d.Warnings)
+
+	routesOf(d.Release.Spec)[0].RedirectFrom = []string{"old.a.test"}
+	d.warnOfFirstCertificates(h.b.View(), old)
+	require.Len(t, d.Warnings, 1)
+	require.Contains(t, d.Warnings[0], "route new.a.test: old.a.test has no certificate until the CA has issued")
+}
