@@ -556,6 +556,16 @@ func TestUpgradeOrder(t *testing.T) {
 	}
 }
 
+// With one of three engines restarting and another unable to write, nothing could be committed.
+func TestNoEngineRestartsWhileOneCannotWrite(t *testing.T) {
+	info := &api.InfoResponse{Leader: "e1", Engines: []*api.EngineStatus{
+		{Name: "e1", State: "leader"}, {Name: "e2", State: "voter", CannotWrite: true}, {Name: "e3", State: "voter"},
+	}}
+	if err := checkEngines(info); err == nil || !strings.Contains(err.Error(), "engine e2 can't write to its log") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestInterruptBeforeAllHostsAreProbed(t *testing.T) {
 	commands := map[string]func(context.Context, Options) (*Result, error){
 		"run": Run, "upgrade": Upgrade, "reset": Reset,

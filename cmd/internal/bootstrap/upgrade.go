@@ -177,6 +177,10 @@ func checkEngines(info *api.InfoResponse) error {
 			return fmt.Errorf("engine %s is %s%s: every engine must be up, since they restart one by one",
 				e.Name, e.State, colon(e.Reason))
 		}
+		if e.CannotWrite {
+			return fmt.Errorf("engine %s can't write to its log, so it can't stand in for one that restarts: "+
+				"`orch doctor` says how to fix that", e.Name)
+		}
 	}
 	return nil
 }
