@@ -21,10 +21,15 @@ type tcpServices map[string]bool
 // note says what the figures of such services leave out, or returns "". ids are the services that had requests. Without
 // the note, a site whose every response is an error would be shown with no errors.
 func (known tcpServices) note(ctx context.Context, client clients.Cluster, ids []string) (string, error) {
+	const caveat = `these figures only show whether and how soon tasks accept connections. If a port serves HTTP, ` +
+		`protocol = "http" also shows errors and hangs.`
 	var affected []string
 	lookups := 0
 	for _, id := range ids {
-		if _, isKnown := known[id]; !isKnown && lookups < maxTCPStacks {
+		if _, isKnown := known[id]; !isKnown {
+			if lookups == maxTCPStacks {
+				return "On tcp ports, " + caveat, nil // the remaining services may have some too
+			}
 			lookups++
 			if err := known.lookUp(ctx, client, id); err != nil {
 				return "", err
@@ -38,8 +43,7 @@ func (known tcpServices) note(ctx context.Context, client clients.Cluster, ids [
 		return "", nil
 	}
 	slices.Sort(affected)
-	return "On the tcp ports of " + prose.FirstFew(affected) + ", these figures only show whether and how " +
-		`soon tasks accept connections. If a port serves HTTP, protocol = "http" also shows errors and hangs.`, nil
+	return "On the tcp ports of " + prose.FirstFew(affected) + ", " + caveat, nil
 }
 
 // lookUp adds all services of the stack that a service belongs to.

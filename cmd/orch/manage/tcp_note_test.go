@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -43,4 +44,19 @@ func TestFiguresOfTCPPortsGetANote(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, note, "On the tcp ports of shop/tcp, these figures only show")
 	require.Equal(t, 2, cluster.requests, "each stack is looked up once")
+}
+
+func TestTheNoteSaysThatItHasLeftStacksOut(t *testing.T) {
+	var ids []string
+	for i := range maxTCPStacks {
+		ids = append(ids, fmt.Sprintf("removed%d/web", i))
+	}
+	known := tcpServices{}
+	note, err := known.note(t.Context(), &shopWithPorts{}, append(ids, "shop/tcp"))
+	require.NoError(t, err)
+	require.Contains(t, note, "On tcp ports, these figures only show")
+
+	note, err = known.note(t.Context(), &shopWithPorts{}, append(ids, "shop/tcp"))
+	require.NoError(t, err)
+	require.Contains(t, note, "On the tcp ports of shop/tcp, these figures only show")
 }
