@@ -96,7 +96,7 @@ func (ev *Evidence) refreshText(image *api.ImageStanding) string {
 	case image.RefreshAt != nil:
 		return ", which orch installs after its backups and the refreshes of other stacks"
 	case image.Reason != "" && image.Automatic:
-		return ", and no automatic refresh is planned: " + image.Reason
+		return ", and orch starts no refresh, because " + image.Reason
 	case image.Reason != "":
 		return ", but " + image.Reason
 	}

@@ -35,7 +35,7 @@ func TestNotesOnPatches(t *testing.T) {
 			&api.ImageStanding{
 				State: api.ImageOutdated, OutdatedSince: daysAgo(1), Automatic: true, Reason: "it has no backup",
 			},
-			CodeImageOutdated, "no automatic refresh is planned: it has no backup", "`orch image outdated shop`",
+			CodeImageOutdated, "orch starts no refresh, because it has no backup", "`orch image outdated shop`",
 		},
 		"rolled back": {
 			&api.ImageStanding{State: api.ImageOutdated, OutdatedSince: daysAgo(1), Reason: "it has failed"},
