@@ -55,9 +55,12 @@ each "run -d app.star --timeout 1m" "plan app.star" "plan app.star --set time=99
 	"secret create token app.star" "secret create token ugly.star" "secret rm missing" "node inspect missing" \
 	"operator add ci --out ci.json" "context import ci ci.json" \
 	"webhook add ops http://127.0.0.1:9 --on node.down" status "status app" "cluster info" "explain app/web.1" \
-	"rollout inspect app/web" "job run app/yearly" "context ls" stats top
+	"rollout inspect app/web" "job run app/yearly" "context ls" stats top \
+	"top --sort disk" "stats --since 1h" "stats app/web --since 1h" "stats --node n1 --since 1h" \
+	"stack refresh app --dry-run" "stack refresh missing" "problem acknowledge missing"
 tables ps "node ls" "node ps n1" "stack ls" "stack releases app" "service ls" "rollout ls" "job ls" \
 	"job runs app/yearly" "volume ls" "volume ls --trash" "secret ls" "config ls" "network ls" "route ls" "image ls" \
-	"registry ls" "backup ls" "backup target ls" "operator ls" "webhook ls" "cluster trust ls"
+	"registry ls" "backup ls" "backup target ls" "operator ls" "webhook ls" "cluster trust ls" \
+	"image outdated"
 when=failing
 each "run -d failing.star --timeout 1m" doctor status "stack stop app" "stack rm failing --yes"
