@@ -17,6 +17,13 @@ const (
 	processesInTurn = 56
 )
 
+// A process with a lower limit than these has confined itself, as Dovecot's and OpenSSH's do until a client has logged
+// in. It is meant to be at that limit, and no `ulimits` would raise it.
+const (
+	minOpenFilesLimit = 64
+	minThreadsLimit   = 2
+)
+
 func (l *Limits) folderOf(pid int) string { return l.Reader.path + "/" + strconv.Itoa(pid) }
 
 // readProcesses returns the gauges for the limits that each process has to itself, at most one of each kind.
@@ -33,7 +40,8 @@ func (l *Limits) readProcesses(p task.Processes, w *watchedPart) (all []Gauge) {
 		tableSize := firstNumber(text, "FDSize:")
 		user := firstWord(text, "Uid:")
 
-		if isHigh(tableSize, maxFiles) { // the table never has fewer slots than there are open files
+		// The table never has fewer slots than there are open files.
+		if maxFiles >= minOpenFilesLimit && isHigh(tableSize, maxFiles) {
 			g := Gauge{Resource: api.LimitOpenFiles, Used: countOpenFiles(folder), Max: maxFiles}
 			if g.isFullerThan(files) {
 				files = g
@@ -41,7 +49,7 @@ func (l *Limits) readProcesses(p task.Processes, w *watchedPart) (all []Gauge) {
 			}
 		}
 		// The limit counts all threads of the user on the host, and doesn't apply to root (setrlimit(2)).
-		isLimited := user != "0" && maxThreads > 0
+		isLimited := user != "0" && maxThreads >= minThreadsLimit
 		isFirstFound := threads.Max == 0
 		if isLimited && isFirstFound && isHigh(l.hostThreads(), maxThreads) {
 			threads = Gauge{Resource: api.LimitUserProcesses, Of: user, Used: l.userThreads()[user], Max: maxThreads}

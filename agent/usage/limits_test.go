@@ -98,6 +98,15 @@ func TestTheThreadsOfAUserCountOnTheWholeHost(t *testing.T) {
 	}
 }
 
+// Dovecot's login processes give up the right to fork, and most descriptors: see main_preinit and main_init in
+// src/login-common/main.c of https://github.com/dovecot/core.
+func TestAProcessThatHasConfinedItselfIsAtNoLimit(t *testing.T) {
+	k := newFakeKernel(t)
+	k.process(7, 102, 1, 30)
+	k.write("proc/7/limits", "Max processes   1   1   processes\nMax open files   31   31   files\n")
+	require.Empty(t, k.read()["t"])
+}
+
 func TestLocalPorts(t *testing.T) {
 	const established, timeWait = "01", "06"
 	toDatabase := func(i int) string { return fmt.Sprintf("0500C80A:%04X 0600C80A:1538", 40000+i) }
