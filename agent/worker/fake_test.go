@@ -39,6 +39,7 @@ type fake struct {
 	filesOf   string           // the task of the last SyncFiles
 
 	isReadOnly atomic.Bool // its disk
+	isFull     atomic.Bool // its disk
 	hidesFiles atomic.Bool // its volumes do
 }
 
@@ -211,6 +212,13 @@ func (f *fake) exit(id string, code int) {
 		th.seen.Phase, th.seen.ExitCode, th.seen.EndedAt = task.Exited, code, time.Now()
 		close(th.ended)
 	}
+}
+
+func (f *fake) CheckRoom() error {
+	if f.isFull.Load() {
+		return errors.New("its disk is full")
+	}
+	return nil
 }
 
 func (f *fake) Started(ctx context.Context) (time.Time, error) {

@@ -35,6 +35,7 @@ func (a *actor) prepare(ctx context.Context) {
 	err := a.runtime.Prepare(ctx, &t, showProgress)
 	if err == nil {
 		a.rescan()
+		err = a.checkRoomIfHeld()
 	}
 	if ctx.Err() != nil {
 		return // an interruption is no failure of the task
@@ -51,6 +52,22 @@ func (a *actor) prepare(ctx context.Context) {
 			a.markPrepared()
 		}
 	}
+}
+
+// checkRoomIfHeld returns a host fault if a held task couldn't start for lack of space. Once it is prepared, the engine
+// stops the task that it replaces, and no rollback could start that one again either. Any other task may as well try.
+func (a *actor) checkRoomIfHeld() error {
+	a.mu.Lock()
+	isHeld := a.knowledge.Hold
+	a.mu.Unlock()
+	isSidecar := task.MainID(a.t.ID) != a.t.ID // it is always prepared on hold, and replaces nothing by itself
+	if !isHeld || isSidecar {
+		return nil
+	}
+	if err := a.runtime.CheckRoom(); err != nil {
+		return task.OfHost(err)
+	}
+	return nil
 }
 
 // reportPreparing reports that a preparation begins, and returns the function that reports its progress. A retry shows

@@ -19,6 +19,8 @@ type Runtime interface {
 	// Prepare provides everything that Start needs: image, networks, volumes and
 	// files. It passes its progress, a text for people, to progress.
 	Prepare(ctx context.Context, t *task.Task, progress func(string)) error
+	// CheckRoom returns an error if a disk that every new task needs is full. It doesn't ask a daemon.
+	CheckRoom() error
 	// Start starts the task unless it has been started before.
 	Start(ctx context.Context, t *task.Task) (task.Observed, error)
 	// Inspect returns the task's state; Phase is Absent if it doesn't exist.

@@ -255,6 +255,27 @@ func TestHostFault(t *testing.T) {
 	})
 }
 
+// The engine stops a task once its held successor is prepared, and neither could start on a full disk.
+func TestASuccessorIsNotPreparedOnAFullDisk(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rt.isFull.Store(true)
+		held := func(a *api.Assignment) { a.Hold = true }
+		r.assign(true, as("successor", held), as("other"))
+		r.settle(5 * time.Second)
+		r.want("successor", preparing, false, "its disk is full")
+		if s := r.known["successor"]; s.PreparedAt != nil || s.HostFaultSince == nil {
+			t.Errorf("its status is %v", s)
+		}
+		r.want("other", up, true, "") // nothing is lost by trying
+
+		r.rt.isFull.Store(false)
+		r.settle(2 * time.Second)
+		if s := r.known["successor"]; s.PreparedAt == nil || s.HostFaultSince != nil {
+			t.Errorf("with room, its status is %v", s)
+		}
+	})
+}
+
 func TestUnknownRuntime(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.assign(true, as("a", func(a *api.Assignment) { a.Spec.Runtime = "vm" }))

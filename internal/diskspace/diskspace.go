@@ -2,6 +2,7 @@
 package diskspace
 
 import (
+	"fmt"
 	"io/fs"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +20,18 @@ func (s Space) Use() float64 { return float64(s.Used) / float64(max(s.Used+s.Fre
 
 // IsNearlyFull reports whether a disk needs an operator. The cleaning of images begins earlier.
 func (s Space) IsNearlyFull() bool { return s.Use() >= 0.9 && s.Free < 2<<30 }
+
+// CheckRoom returns an error if the disk, which holds a folder, has fewer free bytes than needed, or no inodes left.
+func (s Space) CheckRoom(folder string, needed uint64) error {
+	// Some file systems, such as many of FUSE, report no size or no inodes at all.
+	switch {
+	case s.Size > 0 && s.Free < needed:
+		return fmt.Errorf("the disk of %s is full", folder)
+	case s.Inodes > 0 && s.InodesUsed >= s.Inodes:
+		return fmt.Errorf("the disk of %s has no inodes left for new files", folder)
+	}
+	return nil
+}
 
 // LacksInodes reports whether a file system can take few more files, however much space it has.
 func (s Space) LacksInodes() bool {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"orch/engine/api"
 	"orch/internal/bytesize"
 	"orch/internal/diskspace"
 	"orch/internal/wake"
@@ -71,6 +72,17 @@ func (r *Runtime) fullFolders(daemon traits) (folders []string) {
 		}
 	}
 	return folders
+}
+
+// CheckRoom returns an error if the disk of containers or of images is full.
+func (r *Runtime) CheckRoom() error {
+	daemon, _ := r.cachedTraits(0) // Facts keeps them fresh
+	for _, d := range r.allDisks(daemon) {
+		if err := d.CheckRoom(d.folder, api.FullDiskBytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // freeForVolumes returns RuntimeFacts.room_for_volumes.

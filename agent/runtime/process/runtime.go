@@ -82,6 +82,15 @@ func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	return f
 }
 
+// CheckRoom returns an error if the disk of the tasks' folders is full.
+func (r *Runtime) CheckRoom() error {
+	disk, err := diskspace.Of(r.cfg.Dir)
+	if err != nil {
+		return nil // like a remote Docker's disk, one that can't be measured isn't known to be full
+	}
+	return disk.CheckRoom(r.cfg.Dir, api.FullDiskBytes)
+}
+
 // dir returns the folder of a task.
 func (r *Runtime) dir(id string) string {
 	return filepath.Join(r.cfg.Dir, "tasks", taskfiles.FolderName(id))

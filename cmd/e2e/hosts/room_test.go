@@ -64,6 +64,16 @@ stack("shop", services = [service("web", image = "busybox:1", command = ["busybo
 	w.shellOn(h, "yes | "+advised)
 	doctorForgets("nearly full")
 
+	// A restart stops the old task first, because it writes to a folder. On a full disk, neither could start again.
+	running := w.dockerOn(h, "ps", "-q")
+	w.shellOn(h, "cat /dev/zero >/var/lib/docker/filler || true")
+	out, err := w.Command(h, "service", "restart", "shop/web").CombinedOutput()
+	require.Error(t, err, "%s", out)
+	e2e.Says(t, string(out), "the disk of /var/lib/docker is full")
+	require.Equal(t, running, w.dockerOn(h, "ps", "-q"))
+	w.shellOn(h, "rm /var/lib/docker/filler")
+	w.Orch(h, "service", "restart", "shop/web")
+
 	inTask("cd /data; i=0; while busybox touch $i; do i=$((i+1)); done 2>&-")
 	doctorSays("the folder /var/srv/data of shop/web takes")
 	e2e.Says(t, said, "the disk of /var/srv/data has no inodes left")
