@@ -1,11 +1,13 @@
 package advice
 
 import (
+	"fmt"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
+	"orch/internal/shellwords"
 )
 
 // MoreRoom returns the move that takes a row off a disk that it fills. It returns nil for any other row, and if no node
@@ -18,7 +20,12 @@ func (t Trial) MoreRoom(row *api.Volume) *api.Advice {
 	if target == nil {
 		return nil
 	}
-	steps := t.Offer(Move(t.view, row, target), "moves it to a node with more room")
+	effect := "moves it to a node with more room"
+	if volume.IsPurgeable(row) { // the move leaves the old copy in the trash
+		effect += fmt.Sprintf("; then `orch volume purge %s --node %s` frees this disk",
+			shellwords.Quote(row.Id), row.NodeName)
+	}
+	steps := t.Offer(Move(t.view, row, target), effect)
 	if len(steps) == 0 {
 		return nil
 	}

@@ -44,6 +44,7 @@ func TestAVolumeOnlyLeavesAFullDiskIfItCan(t *testing.T) {
 	require.Empty(t, text())
 	s.fill("a")
 	require.Contains(t, text(), "`orch volume move shop/data b`")
+	require.Contains(t, text(), "`orch volume purge shop/data --node a` frees this disk")
 
 	s.stack.Services[0].Placement = &api.Placement{Constraints: []string{"node.hostname == a"}}
 	s.deploy()

@@ -24,9 +24,11 @@ func isNamedByOrch(row *api.Volume) bool { return row.Kind == api.VolumeManaged 
 func CanFreeRoom(row *api.Volume) bool {
 	isKept := row.InTrash() && !isBeingPurged(row)
 	isOnDisk := hadFiles(row) && !row.Missing
-	isDeletable := isNamedByOrch(row) && !row.Unowned
-	return isKept && isOnDisk && isDeletable
+	return isKept && isOnDisk && IsPurgeable(row)
 }
+
+// IsPurgeable reports whether orch deletes a copy's files when it is purged from the trash.
+func IsPurgeable(row *api.Volume) bool { return isNamedByOrch(row) && !row.Unowned }
 
 // hadFiles reports whether a copy had files when its node last saw it.
 func hadFiles(row *api.Volume) bool { return row.Exists && !row.Empty }
