@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"fmt"
 	"slices"
 
 	"orch/engine/api"
@@ -21,9 +22,22 @@ func (d *Draft) warnOfRotationGaps() {
 		})
 		if len(clients) > 0 {
 			d.warnf("Service %s gets the new value first. If that is its password, the old tasks of %s can't log in "+
-				"from then until they are replaced.", server.Name, prose.List(spec.Names(clients)))
+				"from then until they are replaced.%s", server.Name, prose.List(spec.Names(clients)),
+				d.adviceToHurry(clients))
 		}
 	}
+}
+
+// adviceToHurry returns a sentence for each service whose strategy may keep clients on its old tasks for a while. A
+// strategy can't see that those fail if they answer with status 200, as many error pages do.
+func (d *Draft) adviceToHurry(services []*api.ServiceSpec) (text string) {
+	for _, svc := range services {
+		if svc.Update.GetStrategy() != "" {
+			text += fmt.Sprintf(" Once the rollout of %[2]s has begun, `orch rollout promote %[1]s/%[2]s --full` "+
+				"skips its waits.", d.Release.Stack, svc.Name)
+		}
+	}
+	return text
 }
 
 // replacesTasksOf reports whether a completed draft replaces the tasks of a service that isn't a job.

@@ -40,3 +40,12 @@ func TestARotationNamesTheClientsThatKeepTheOldValueForAWhile(t *testing.T) {
 		"can't log in from then until they are replaced."}, warnings("password"))
 	require.Empty(t, warnings("token"))
 }
+
+func TestARotationSaysHowToSkipTheStepsOfAStrategy(t *testing.T) {
+	d := &Draft{Release: &api.Release{Stack: "app"}}
+	services := []*api.ServiceSpec{
+		{Name: "mail"}, {Name: "web", Update: &api.RolloutPolicy{Strategy: "@orch//traffic.star:guarded"}},
+	}
+	require.Equal(t, " Once the rollout of web has begun, `orch rollout promote app/web --full` skips its waits.",
+		d.adviceToHurry(services))
+}
