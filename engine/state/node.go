@@ -32,7 +32,8 @@ func (w *writer) putNode(n *api.Node) error {
 	}
 	if other := w.NodeNamed(n.Name); other != nil && other.Id != n.Id {
 		return refuse(InUse,
-			"node name %q is taken by node %s: choose another (orch join --name, or name= in an inventory), "+
+			"node name %q is taken by node %s: if this is that node, check that the disk of its data folder is "+
+				"mounted; otherwise choose another name (orch join --name, or name= in an inventory), "+
 				"under which a host that has left keeps its volumes; or, if that host is gone, "+
 				"remove it: orch node rm %s", n.Name, other.Id, n.Name)
 	}

@@ -168,7 +168,8 @@ func TestRefusals(t *testing.T) {
 		},
 		"node name": {
 			&api.Command{Kind: &api.Command_PutNode{PutNode: &api.Node{Id: "b", Name: "a"}}}, state.InUse,
-			`node name "a" is taken by node a: choose another (orch join --name, or name= in an inventory), ` +
+			`node name "a" is taken by node a: if this is that node, check that the disk of its data folder is ` +
+				`mounted; otherwise choose another name (orch join --name, or name= in an inventory), ` +
 				`under which a host that has left keeps its volumes; or, if that host is gone, ` +
 				`remove it: orch node rm a`,
 		},
