@@ -150,7 +150,7 @@ func checkQuorum(voters []Server, announced map[string]Announcement, now time.Ti
 		return fmt.Errorf("it is the only engine: promote another node first")
 	case reachable < majority(len(voters)):
 		return fmt.Errorf("only %d of the other %s %s, fewer than a majority: without it the cluster "+
-			"would lose its quorum; bring an engine back, or promote another node first",
+			"would lose its quorum; repair the engines that `orch doctor` names, or promote another node first",
 			reachable, engines(len(voters)), condition)
 	}
 	return nil
