@@ -38,16 +38,17 @@ func (h *hostRun) do(ctx context.Context) (err error) {
 		return err
 	}
 	defer h.release(ctx)
-	defer func() {
-		if h.holdsRolling {
-			h.rolling.Unlock()
-		}
-	}()
+	defer h.endTurn()
 	for _, op := range h.ops {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		h.current = op.Kind
+		if op.Kind == OpRestart {
+			if err := h.awaitTurn(ctx); err != nil {
+				return err
+			}
+		}
 		h.say(Event{Host: h.Name, Op: op.Kind, State: EventStarted, Text: op.Text})
 		if err := h.op(ctx, op); err != nil {
 			return fmt.Errorf("cannot %s: %w", op.Text, err)
@@ -84,10 +85,8 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 		return h.restore(ctx)
 	case OpAdmit:
 		return h.admit(ctx)
-	case OpStart:
+	case OpStart, OpRestart:
 		return h.start(ctx)
-	case OpRestart:
-		return h.restart(ctx)
 	case OpRole:
 		return h.update(ctx, &api.UpdateNodeRequest{Role: h.Role})
 	case OpLabels:
@@ -96,19 +95,6 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 		return h.awaitReady(ctx)
 	}
 	panic("bootstrap: unknown op " + op.Kind)
-}
-
-// restart restarts a running orch.
-func (h *hostRun) restart(ctx context.Context) error {
-	// Engines restart one at a time, so that the quorum survives. The lock is held until the end of the host's
-	// plan, which verifies that it is back. Engines that revive a cluster have to start together instead.
-	hasQuorum := h.id != "" && h.elected == nil
-	isEngine := h.Role == api.RoleEngine || h.isEngine(h.id) // a demotion only follows the restart
-	if isEngine && hasQuorum {
-		h.rolling.Lock()
-		h.holdsRolling = true
-	}
-	return h.start(ctx)
 }
 
 // awaitReady waits until the cluster sees the node up. The founder then reports its SSH host key.
@@ -120,6 +106,9 @@ func (h *hostRun) awaitReady(ctx context.Context) error {
 	}
 	if err := h.verify(ctx); err != nil {
 		return err
+	}
+	if h.holdsRolling {
+		h.restarting = nil
 	}
 	if !h.creates {
 		return nil

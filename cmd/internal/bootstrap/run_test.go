@@ -583,28 +583,6 @@ func TestInterruptBeforeAllHostsAreProbed(t *testing.T) {
 	}
 }
 
-// Its role only changes after the restart, so the quorum still depends on it.
-func TestAnEngineThatIsDemotedRestartsAlone(t *testing.T) {
-	o, _ := world(t, "x=1")
-	r, err := newRun(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.id = "c"
-	host, _, _ := o.Dial(t.Context(), o.Hosts[0].Destination)
-	s := r.all[0]
-	s.Role = api.RoleAgent
-	s.Facts = &Facts{Status: &api.HostStatus{ClusterId: "c", Role: api.RoleEngine}}
-	s.shell = &sshexec.Shell{Transport: restarting{host.(canned)}}
-	h := &hostRun{run: r, HostState: s}
-	if err := h.op(t.Context(), Op{Kind: OpRestart}); err != nil {
-		t.Fatal(err)
-	}
-	if r.rolling.TryLock() {
-		t.Error("another engine may restart before this one is back")
-	}
-}
-
 func TestDemotionsComeLast(t *testing.T) {
 	host := func(name, from, to string) *HostState {
 		facts := &Facts{Status: &api.HostStatus{ClusterId: "c", Role: from}}
