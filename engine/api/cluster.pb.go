@@ -11484,7 +11484,7 @@ type CertificateStatus struct {
 	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`                          // valid | pending | failing
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // of the one in use; unset: none yet
 	RenewsAt      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=renews_at,json=renewsAt,proto3" json:"renews_at,omitempty"`
-	Issuer        string                 `protobuf:"bytes,4,opt,name=issuer,proto3" json:"issuer,omitempty"`                                // URL of the CA's directory, or internal
+	Issuer        string                 `protobuf:"bytes,4,opt,name=issuer,proto3" json:"issuer,omitempty"`                                // URL of the CA's directory, internal, or secret for the pair of an earlier cert()
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`                                // what it waits for, or why it can't be renewed
 	RetryAt       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=retry_at,json=retryAt,proto3" json:"retry_at,omitempty"`               // failing: of the next attempt
 	Digest        []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`                                // SHA-256 of the one in use (DER); empty: none yet

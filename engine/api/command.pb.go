@@ -1863,15 +1863,17 @@ func (x *SetNode) GetPublicAddress() *PublicAddress {
 
 // PutRelease commits a release and starts its rollouts.
 type PutRelease struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Release       *Release               `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"` // Apply sets its number
-	Bundle        *Bundle                `protobuf:"bytes,2,opt,name=bundle,proto3" json:"bundle,omitempty"`
-	Versions      map[string]string      `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // service name -> hash of its task
-	Secrets       []*SecretValue         `protobuf:"bytes,4,rep,name=secrets,proto3" json:"secrets,omitempty"`                                                                             // new values that come with this release
-	BaseRelease   uint64                 `protobuf:"varint,5,opt,name=base_release,json=baseRelease,proto3" json:"base_release,omitempty"`                                                 // the stack's newest when this one was evaluated; refused if there is a newer one
-	KeepStopped   bool                   `protobuf:"varint,6,opt,name=keep_stopped,json=keepStopped,proto3" json:"keep_stopped,omitempty"`                                                 // a stopped stack stays stopped; since set 12, a new one is created stopped
-	Volumes       *ChangeVolumes         `protobuf:"bytes,7,opt,name=volumes,proto3" json:"volumes,omitempty"`                                                                             // of a rollback that takes data back; if it is refused, so is the release
-	VolumeNames   *VolumeNames           `protobuf:"bytes,9,opt,name=volume_names,json=volumeNames,proto3" json:"volume_names,omitempty"`                                                  // replaces the stack's row; unset: that stays
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Release     *Release               `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"` // Apply sets its number
+	Bundle      *Bundle                `protobuf:"bytes,2,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	Versions    map[string]string      `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // service name -> hash of its task
+	Secrets     []*SecretValue         `protobuf:"bytes,4,rep,name=secrets,proto3" json:"secrets,omitempty"`                                                                             // new values that come with this release
+	BaseRelease uint64                 `protobuf:"varint,5,opt,name=base_release,json=baseRelease,proto3" json:"base_release,omitempty"`                                                 // the stack's newest when this one was evaluated; refused if there is a newer one
+	KeepStopped bool                   `protobuf:"varint,6,opt,name=keep_stopped,json=keepStopped,proto3" json:"keep_stopped,omitempty"`                                                 // a stopped stack stays stopped; since set 12, a new one is created stopped
+	Volumes     *ChangeVolumes         `protobuf:"bytes,7,opt,name=volumes,proto3" json:"volumes,omitempty"`                                                                             // of a rollback that takes data back; if it is refused, so is the release
+	VolumeNames *VolumeNames           `protobuf:"bytes,9,opt,name=volume_names,json=volumeNames,proto3" json:"volume_names,omitempty"`                                                  // replaces the stack's row; unset: that stays
+	// The pairs of cert() that host names keep serving until a CA has issued their first certificates.
+	StandIns      []*Certificate `protobuf:"bytes,10,rep,name=stand_ins,json=standIns,proto3" json:"stand_ins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1958,6 +1960,13 @@ func (x *PutRelease) GetVolumes() *ChangeVolumes {
 func (x *PutRelease) GetVolumeNames() *VolumeNames {
 	if x != nil {
 		return x.VolumeNames
+	}
+	return nil
+}
+
+func (x *PutRelease) GetStandIns() []*Certificate {
+	if x != nil {
+		return x.StandIns
 	}
 	return nil
 }
@@ -4016,7 +4025,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x0epublic_address\x18\f \x01(\v2\x16.orch.v1.PublicAddressB\x04\x88\xb5\x18\rR\rpublicAddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd0\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x04\n" +
 	"\n" +
 	"PutRelease\x12*\n" +
 	"\arelease\x18\x01 \x01(\v2\x10.orch.v1.ReleaseR\arelease\x12'\n" +
@@ -4026,7 +4035,9 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\fbase_release\x18\x05 \x01(\x04R\vbaseRelease\x12'\n" +
 	"\fkeep_stopped\x18\x06 \x01(\bB\x04\x88\xb5\x18\x05R\vkeepStopped\x126\n" +
 	"\avolumes\x18\a \x01(\v2\x16.orch.v1.ChangeVolumesB\x04\x88\xb5\x18\vR\avolumes\x12=\n" +
-	"\fvolume_names\x18\t \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fR\vvolumeNames\x1a;\n" +
+	"\fvolume_names\x18\t \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fR\vvolumeNames\x127\n" +
+	"\tstand_ins\x18\n" +
+	" \x03(\v2\x14.orch.v1.CertificateB\x04\x88\xb5\x18\x0eR\bstandIns\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"6\n" +
@@ -4388,75 +4399,76 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	43,  // 72: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
 	50,  // 73: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
 	78,  // 74: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
-	79,  // 75: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	80,  // 76: orch.v1.Changes.create:type_name -> orch.v1.Task
-	24,  // 77: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	26,  // 78: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	25,  // 79: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	27,  // 80: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	50,  // 81: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	59,  // 82: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	45,  // 83: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	81,  // 84: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	56,  // 85: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	82,  // 86: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	83,  // 87: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	84,  // 88: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	85,  // 89: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	74,  // 90: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	74,  // 91: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	74,  // 92: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	37,  // 93: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	86,  // 94: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	87,  // 95: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	87,  // 96: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	79,  // 97: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	87,  // 98: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	25,  // 99: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	74,  // 100: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	88,  // 101: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	74,  // 102: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	41,  // 103: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	42,  // 104: orch.v1.Record.node:type_name -> orch.v1.Node
-	89,  // 105: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	76,  // 106: orch.v1.Record.release:type_name -> orch.v1.Release
-	90,  // 107: orch.v1.Record.service:type_name -> orch.v1.Service
-	91,  // 108: orch.v1.Record.version:type_name -> orch.v1.Version
-	79,  // 109: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	80,  // 110: orch.v1.Record.task:type_name -> orch.v1.Task
-	92,  // 111: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	43,  // 112: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	77,  // 113: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	44,  // 114: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	45,  // 115: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	93,  // 116: orch.v1.Record.network:type_name -> orch.v1.Network
-	46,  // 117: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	71,  // 118: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	70,  // 119: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	47,  // 120: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	48,  // 121: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	40,  // 122: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	63,  // 123: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	94,  // 124: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	51,  // 125: orch.v1.Record.image:type_name -> orch.v1.Image
-	53,  // 126: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	95,  // 127: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	56,  // 128: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	81,  // 129: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	57,  // 130: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	96,  // 131: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	97,  // 132: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	78,  // 133: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
-	98,  // 134: orch.v1.Record.problem:type_name -> orch.v1.Problem
-	99,  // 135: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
-	100, // 136: orch.v1.Record.tag:type_name -> orch.v1.Tag
-	101, // 137: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
-	38,  // 138: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
-	139, // [139:139] is the sub-list for method output_type
-	139, // [139:139] is the sub-list for method input_type
-	139, // [139:139] is the sub-list for extension type_name
-	139, // [139:139] is the sub-list for extension extendee
-	0,   // [0:139] is the sub-list for field type_name
+	70,  // 75: orch.v1.PutRelease.stand_ins:type_name -> orch.v1.Certificate
+	79,  // 76: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	80,  // 77: orch.v1.Changes.create:type_name -> orch.v1.Task
+	24,  // 78: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	26,  // 79: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	25,  // 80: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	27,  // 81: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	50,  // 82: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	59,  // 83: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	45,  // 84: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	81,  // 85: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	56,  // 86: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	82,  // 87: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	83,  // 88: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	84,  // 89: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	85,  // 90: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	74,  // 91: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	74,  // 92: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	74,  // 93: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	37,  // 94: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	86,  // 95: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	87,  // 96: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	87,  // 97: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	79,  // 98: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	87,  // 99: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	25,  // 100: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	74,  // 101: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	88,  // 102: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	74,  // 103: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	41,  // 104: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	42,  // 105: orch.v1.Record.node:type_name -> orch.v1.Node
+	89,  // 106: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	76,  // 107: orch.v1.Record.release:type_name -> orch.v1.Release
+	90,  // 108: orch.v1.Record.service:type_name -> orch.v1.Service
+	91,  // 109: orch.v1.Record.version:type_name -> orch.v1.Version
+	79,  // 110: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	80,  // 111: orch.v1.Record.task:type_name -> orch.v1.Task
+	92,  // 112: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	43,  // 113: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	77,  // 114: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	44,  // 115: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	45,  // 116: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	93,  // 117: orch.v1.Record.network:type_name -> orch.v1.Network
+	46,  // 118: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	71,  // 119: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	70,  // 120: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	47,  // 121: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	48,  // 122: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	40,  // 123: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	63,  // 124: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	94,  // 125: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	51,  // 126: orch.v1.Record.image:type_name -> orch.v1.Image
+	53,  // 127: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	95,  // 128: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	56,  // 129: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	81,  // 130: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	57,  // 131: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	96,  // 132: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	97,  // 133: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	78,  // 134: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
+	98,  // 135: orch.v1.Record.problem:type_name -> orch.v1.Problem
+	99,  // 136: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
+	100, // 137: orch.v1.Record.tag:type_name -> orch.v1.Tag
+	101, // 138: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	38,  // 139: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	140, // [140:140] is the sub-list for method output_type
+	140, // [140:140] is the sub-list for method input_type
+	140, // [140:140] is the sub-list for extension type_name
+	140, // [140:140] is the sub-list for extension extendee
+	0,   // [0:140] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }

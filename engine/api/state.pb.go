@@ -6733,7 +6733,7 @@ type Certificate struct {
 	Key       []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`     // PKCS #8, sealed
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	RenewsAt  *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=renews_at,json=renewsAt,proto3" json:"renews_at,omitempty"`
-	Issuer    string                 `protobuf:"bytes,6,opt,name=issuer,proto3" json:"issuer,omitempty"`     // id of the one that issued `chain`
+	Issuer    string                 `protobuf:"bytes,6,opt,name=issuer,proto3" json:"issuer,omitempty"`     // id of the one that issued `chain`; secret: it is a stand-in from an earlier cert()
 	Order     *CertificateOrder      `protobuf:"bytes,7,opt,name=order,proto3" json:"order,omitempty"`       // in progress
 	Failures  []*CertificateFailure  `protobuf:"bytes,8,rep,name=failures,proto3" json:"failures,omitempty"` // one per issuer that failed since `chain` was issued
 	// That the next order uses: http-01 | tls-alpn-01 | dns-01; empty: dns-01 if the cluster can change DNS, or http-01

@@ -118,6 +118,15 @@ func Issued(c *api.Certificate, issuer string, chain [][]byte, key []byte) (*api
 	}, nil
 }
 
+// StandIn returns the row of a name that goes on with the pair of its earlier cert(). key is the pair's key, sealed. No
+// route has that issuer, so the certificate is replaced as soon as a CA has issued one.
+func StandIn(name string, pair *Pair, key []byte, now time.Time) *api.Certificate {
+	return &api.Certificate{
+		Name: name, Chain: pair.Chain, Key: key, Issuer: api.TLSSecret,
+		ExpiresAt: timestamppb.New(pair.Leaf.NotAfter), RenewsAt: timestamppb.New(now),
+	}
+}
+
 // parseLeaf parses the first certificate of a chain. An empty chain fails like an empty certificate.
 func parseLeaf(chain [][]byte) (*x509.Certificate, error) {
 	var der []byte

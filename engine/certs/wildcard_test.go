@@ -38,7 +38,7 @@ func TestANameUsesTheCertificateOfItsWildcard(t *testing.T) {
 
 func TestOnlyARoutedWildcardOfAPublicCAStandsInForAFirstCertificate(t *testing.T) {
 	const wildcard = "*.preview.test"
-	issued := []*api.Certificate{{Name: wildcard, Chain: [][]byte{{1}}, RenewsAt: at(time.Hour), ExpiresAt: at(time.Hour)}}
+	issued := []*api.Certificate{{Name: wildcard, Chain: [][]byte{{1}}, ExpiresAt: at(time.Hour)}}
 	for tls, want := range map[string]bool{api.TLSAcme: true, api.TLSInternal: false, api.TLSOff: false} {
 		v := world{tls: tls, name: wildcard, certificates: issued}.view(t)
 		if got := HasValid(v, "a.preview.test", start); got != want {

@@ -112,6 +112,20 @@ func (w *writer) putCertificate(cert *api.Certificate) {
 	}
 }
 
+// putStandIns gives host names a certificate to serve until a CA has issued one. An order in progress goes on.
+func (w *writer) putStandIns(standIns []*api.Certificate) {
+	for _, standIn := range standIns {
+		stored := w.Certificate(standIn.Name)
+		if stored.GetExpiresAt().AsTime().After(w.now.AsTime()) {
+			continue // it has been issued since the release was planned
+		}
+		cert := proto.CloneOf(standIn)
+		cert.Order, cert.Records = stored.GetOrder(), stored.GetRecords()
+		cert.Failures, cert.Challenge = stored.GetFailures(), stored.GetChallenge()
+		w.putCertificate(cert)
+	}
+}
+
 func (w *writer) putRouteSettings(s *api.RouteSettings) error {
 	switch {
 	case s == nil:

@@ -73,6 +73,8 @@ func (w *writer) putRelease(put *api.PutRelease) error {
 		}
 	}
 
+	w.putStandIns(put.StandIns)
+
 	if mustWait := w.supersedeReleases(stack, release); mustWait {
 		release.Phase = api.PhaseQueued
 		w.put(stackTable, stack)
@@ -94,6 +96,11 @@ func (w *writer) checkRelease(p *api.PutRelease) error {
 	}
 	if newest := w.Stack(r.Stack).GetRelease(); newest != p.BaseRelease {
 		return refuse(Stale, "stack %q is at release %d now, not %d: plan again", r.Stack, newest, p.BaseRelease)
+	}
+	for _, standIn := range p.StandIns {
+		if standIn.GetName() == "" {
+			return refuse(Invalid, "a stand-in for a certificate needs a host name")
+		}
 	}
 	for _, s := range r.Spec.Services {
 		if p.Versions[s.Name] == "" {

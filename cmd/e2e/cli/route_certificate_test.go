@@ -106,9 +106,17 @@ func TestRenewalOfAnOwnCertificate(t *testing.T) {
 	e2e.Says(t, string(refusal), otherName, replaceIt)
 	awaitServed(second)
 
+	// The pair stays in use after a change to a CA that is down.
+	withTLS := func(source string) string {
+		return regexp.MustCompile(`cert\(.*True\)\)`).ReplaceAllString(ownCertificatePlaybook, source)
+	}
+	c.Orch("route", "settings", "--ca", fmt.Sprintf("https://127.0.0.1:%d/dir", e2e.FreePort(t)))
+	require.NotContains(t, c.Orch("deploy", c.Write("shop.star", withTLS(`"acme"`))), "warning")
+	doctor.Finds("route shop.test: its certificate expires in", "can't be renewed")
+	awaitServed(second)
+
 	// The refusal's way to that pair works.
-	internal := regexp.MustCompile(`cert\(.*True\)\)`).ReplaceAllString(ownCertificatePlaybook, `"internal"`)
-	c.Orch("deploy", c.Write("shop.star", internal))
+	c.Orch("deploy", c.Write("shop.star", withTLS(`"internal"`)))
 	c.Orch("secret", "rotate", "a.key", "--from", "3.key")
 	c.Orch("deploy", c.Write("shop.star", ownCertificatePlaybook))
 	awaitServed(third)

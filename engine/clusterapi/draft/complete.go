@@ -138,7 +138,9 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 	if err := b.settleOwnCertificates(v, old, d); err != nil {
 		return err
 	}
-	d.warnOfFirstCertificates(v, old)
+	if err := b.bridgeFirstCertificates(v, old, d); err != nil {
+		return err
+	}
 
 	st := v.Stack(stack.Name)
 	// An operator's change has its base already: the release that it was derived from. If v has a newer one, the draft

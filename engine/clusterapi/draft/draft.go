@@ -75,6 +75,7 @@ type Draft struct {
 	plannedBuilds []*api.PlannedBuild
 	// fillContent:
 	newSecrets     []*api.SecretValue // stored with the release; Rotate or a rollback brings the first
+	standIns       []*api.Certificate // stored with the release, for routes that change from cert() to "acme"
 	startsStack    bool               // the stack is removed or stopped and starts again, even without changes
 	replacesQueued bool               // it is a scale that takes the place of a queued release
 	// settleTasks:
@@ -143,7 +144,7 @@ func (d *Draft) put() *api.PutRelease {
 	}
 	return &api.PutRelease{
 		Release: d.Release, Bundle: d.bundle, Versions: versions, Secrets: d.newSecrets, BaseRelease: d.Base,
-		KeepStopped: d.KeepStopped, Volumes: d.dataSwitch, VolumeNames: d.volumeNames.Row(),
+		KeepStopped: d.KeepStopped, Volumes: d.dataSwitch, VolumeNames: d.volumeNames.Row(), StandIns: d.standIns,
 	}
 }
 

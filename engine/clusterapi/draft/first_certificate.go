@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,31 +11,56 @@ import (
 	"orch/engine/state"
 )
 
-// warnOfFirstCertificates names the host names that work now, and that a draft leaves without a certificate until a CA
-// has issued one. old is what the stack runs.
-func (d *Draft) warnOfFirstCertificates(v state.View, old *api.StackSpec) {
-	if v.Stack(d.Release.Stack).GetStopped() {
-		return
-	}
-	var served []string
-	for _, r := range routesOf(old) {
-		if r.Tls != api.TLSAcme {
-			served = append(served, spec.RouteNames(r)...)
-		}
-	}
+// storesStandIns is the command set since which a release can bring stand-ins for certificates.
+const storesStandIns = 14
+
+// bridgeFirstCertificates looks after the host names that work now, and that a draft leaves to a CA which has issued no
+// certificate for them yet. A name keeps the pair of its cert() until then. One without a pair gets a warning. old is
+// what the stack runs.
+func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *Draft) error {
+	now := time.Now()
+	running := routesOf(old)
+	own := &certs.Own{View: v, Stack: d.Release.Stack, Open: b.Key.Open}
+	d.standIns = nil
 	for _, r := range routesOf(d.Release.Spec) {
 		if r.Tls != api.TLSAcme {
 			continue
 		}
 		for _, name := range spec.RouteNames(r) {
-			if slices.Contains(served, name) && !certs.HasValid(v, name, time.Now()) {
-				d.warnOfFirstCertificate(r, name)
+			if !isServedWithoutCA(running, name) || certs.HasValid(v, name, now) {
+				continue
 			}
+			pair, _ := servedFor(own, running, name)
+			if !canStandIn(v, pair, now) {
+				d.warnOfFirstCertificate(v, r, name)
+				continue
+			}
+			key, err := b.Key.Seal(state.CertificateKey(name), pair.Key)
+			if err != nil {
+				return fmt.Errorf("cannot keep the certificate of %s: %w", name, err)
+			}
+			d.standIns = append(d.standIns, certs.StandIn(name, pair, key, now))
 		}
 	}
+	return nil
 }
 
-func (d *Draft) warnOfFirstCertificate(r *api.RouteSpec, name string) {
+// isServedWithoutCA reports whether a route serves a host name in another way than with a public CA's certificate.
+func isServedWithoutCA(routes []*api.RouteSpec, name string) bool {
+	return slices.ContainsFunc(routes, func(r *api.RouteSpec) bool {
+		return r.Tls != api.TLSAcme && slices.Contains(spec.RouteNames(r), name)
+	})
+}
+
+// canStandIn reports whether a cluster can go on serving a pair, which may be nil.
+func canStandIn(v state.View, pair *certs.Pair, now time.Time) bool {
+	return pair != nil && pair.Leaf.NotAfter.After(now) && v.Cluster().GetVersion() >= storesStandIns
+}
+
+func (d *Draft) warnOfFirstCertificate(v state.View, r *api.RouteSpec, name string) {
+	if v.Stack(d.Release.Stack).GetStopped() {
+		return // nothing works now
+	}
 	subject := name
 	if name == r.Host {
 		subject = "it" // the warning begins with the route's host name

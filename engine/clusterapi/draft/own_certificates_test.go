@@ -13,6 +13,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/certs"
+	"orch/engine/state"
 )
 
 func newPairFiles(t *testing.T) (chain, key []byte) {
@@ -93,27 +94,48 @@ func TestAnUnusablePairDoesNotReplaceAnIssuedCertificate(t *testing.T) {
 
 func TestAWorkingRouteIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 	chain, key := newPairFiles(t)
-	for _, tls := range []string{api.TLSSecret, api.TLSOff} {
-		h := newHistory(t)
-		h.commit(h.routedDraft(tls, chain, key, "", "x.a.test"))
-		d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
-		require.Len(t, d.Warnings, 1)
-		require.Contains(t, d.Warnings[0], "route x.a.test: it has no certificate until the CA has issued")
-		require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
-	}
+	h := newHistory(t)
+	h.commit(h.routedDraft(api.TLSOff, chain, key, "", "x.a.test"))
+	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
+	require.Len(t, d.Warnings, 1)
+	require.Contains(t, d.Warnings[0], "route x.a.test: it has no certificate until the CA has issued")
+	require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
 }
 
 func TestARedirectedNameIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 	chain, key := newPairFiles(t)
 	h := newHistory(t)
-	h.commit(h.routedDraft(api.TLSSecret, chain, key, "", "old.a.test"))
+	h.commit(h.routedDraft(api.TLSOff, chain, key, "", "old.a.test"))
 	old := h.b.View().Release("app", 1).Spec
 	d, err := h.routedDraft(api.TLSAcme, chain, key, "", "new.a.test")
 	require.NoError(t, err)
 	require.Empty(t, d.Warnings)
 
 	routesOf(d.Release.Spec)[0].RedirectFrom = []string{"old.a.test"}
-	d.warnOfFirstCertificates(h.b.View(), old)
+	require.NoError(t, h.b.bridgeFirstCertificates(h.b.View(), old, d))
 	require.Len(t, d.Warnings, 1)
 	require.Contains(t, d.Warnings[0], "route new.a.test: old.a.test has no certificate until the CA has issued")
+}
+
+func TestAPairStandsInUntilTheFirstCertificateArrives(t *testing.T) {
+	chain, key := newPairFiles(t)
+	pair, err := certs.ParsePair(chain, key)
+	require.NoError(t, err)
+	h := newHistory(t)
+	h.commit(h.routedDraft(api.TLSSecret, chain, key, "", "x.a.test"))
+	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
+	require.Empty(t, d.Warnings)
+
+	v := h.b.View()
+	require.Nil(t, v.Certificate("new.a.test"))
+	standIn := v.Certificate("x.a.test")
+	require.Equal(t, pair.Chain, standIn.GetChain())
+	opened, err := h.b.Key.Open(state.CertificateKey("x.a.test"), standIn.Key)
+	require.NoError(t, err)
+	require.Equal(t, pair.Key, opened)
+
+	unchanged, err := h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test")
+	require.NoError(t, err)
+	require.Empty(t, unchanged.Changes)
+	require.Empty(t, unchanged.standIns)
 }

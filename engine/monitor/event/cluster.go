@@ -43,8 +43,10 @@ func operatorEvent(o *api.Operator) []*api.Event {
 
 func certificateEvent(before, after *api.Certificate) []*api.Event {
 	e := &api.Event{Scope: api.ScopeCluster}
+	hasNewChain := len(after.Chain) > 0 && !after.ExpiresAt.AsTime().Equal(before.GetExpiresAt().AsTime())
+	isStandIn := after.Issuer == api.TLSSecret // the route has served it before
 	switch n := len(after.Failures); {
-	case len(after.Chain) > 0 && !after.ExpiresAt.AsTime().Equal(before.GetExpiresAt().AsTime()):
+	case hasNewChain && !isStandIn:
 		e.Type = "certificate.issued"
 		e.Message = fmt.Sprintf("%s, by %s, until %s", after.Name, certs.CA(after.Issuer),
 			after.ExpiresAt.AsTime().Format(time.DateOnly))
