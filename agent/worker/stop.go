@@ -20,6 +20,10 @@ func (a *actor) reportEnd(ctx context.Context, k task.Knowledge, seen task.Obser
 	if !a.sidecars.stop(ctx) {
 		return // the agent is shutting down
 	}
+	if state == api.TaskState_TASK_STATE_FAILED && a.hasEndedInCrash(ctx, seen) {
+		a.finish(state, "ended when its host or runtime crashed", seen) // its last output wouldn't explain that
+		return
+	}
 	if state == api.TaskState_TASK_STATE_FAILED && seen.Phase == task.Exited {
 		a.failWithOutput(ctx, message, seen)
 		return
@@ -62,6 +66,21 @@ func (a *actor) finalState(ctx context.Context, k task.Knowledge, seen task.Obse
 		return api.TaskState_TASK_STATE_FAILED, text + " when its host or runtime shut down", err
 	}
 	return state, text, err
+}
+
+// lostExitCode is what a starting Docker records for the containers that it finds dead (restore in moby's
+// daemon/daemon.go).
+const lostExitCode = 255
+
+// hasEndedInCrash reports whether it is known that a task has died with its host or runtime.
+func (a *actor) hasEndedInCrash(ctx context.Context, seen task.Observed) bool {
+	if seen.Phase != task.Exited || seen.ExitCode != lostExitCode {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	started, err := a.runtime.Started(ctx)
+	return err == nil && seen.EndedAt.Before(started)
 }
 
 // stop makes one attempt to stop the task. Its end is reported once the runtime has observed it.

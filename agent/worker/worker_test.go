@@ -223,6 +223,22 @@ func TestExitZeroBeforeAReboot(t *testing.T) {
 	})
 }
 
+func TestACrashOfTheHostIsNotBlamedOnTheTask(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.assign(true, as("server"))
+		r.end()
+		r.rt.exit("server", 255)
+		r.rt.booted = time.Now().Add(time.Second)
+		r.settle(time.Minute)
+		r.begin()
+		r.assign(true, as("server", wasUp), as("later"))
+		r.rt.exit("later", 255)
+		r.settle(0)
+		r.want("server", failed, false, "ended when its host or runtime crashed")
+		r.want("later", failed, false, "exited with code 255")
+	})
+}
+
 func TestPrepareFails(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.rt.prepare = errors.New("there is no image \"nope\"")
