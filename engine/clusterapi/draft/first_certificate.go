@@ -67,7 +67,9 @@ func (d *Draft) warnOfFirstCertificate(v state.View, r *api.RouteSpec, name stri
 	}
 	problem := subject + " has no certificate until the CA has issued the first one, so HTTPS fails meanwhile, " +
 		"usually for some seconds"
-	advice := "make sure that its DNS points to the cluster, and that the CA reaches port 80 or 443; " +
-		"if no certificate arrives, run `orch rollback " + d.Release.Stack + "`"
+	// The draft may be a rollback itself, after which one without a number would go further back.
+	current := currentRelease(v, v.Stack(d.Release.Stack))
+	advice := fmt.Sprintf("make sure that its DNS points to the cluster, and that the CA reaches port 80 or 443; "+
+		"if no certificate arrives, run `orch rollback %s %d`", d.Release.Stack, current.GetNumber())
 	d.warnOfRoute(r, problem, advice)
 }

@@ -99,6 +99,7 @@ func TestAWorkingRouteIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
 	require.Len(t, d.Warnings, 1)
 	require.Contains(t, d.Warnings[0], "route x.a.test: it has no certificate until the CA has issued")
+	require.Contains(t, d.Warnings[0], "`orch rollback app 1`")
 	require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
 }
 
