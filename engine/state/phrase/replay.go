@@ -19,4 +19,10 @@ var (
 	ReplayFailed = with3[string, string, *api.Phrase]("replay_failed",
 		"%[3]s; try again, or choose an earlier time with --at; as a last resort, "+
 			"`%[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
+	// ReplayNotBegun is like ReplayFailed, for a failure that another time wouldn't avoid.
+	ReplayNotBegun = with3[string, string, *api.Phrase]("replay_not_begun",
+		"%[3]s; try again; as a last resort, `%[1]s %[2]s --backup ID` returns to one of its own backups, without "+
+			"the later writes")
+	ReplayNeedsTarget = with1[*api.Phrase]("replay_needs_target",
+		"%s; the history and all backups are read through that target, so try again once it responds")
 )

@@ -1,12 +1,14 @@
 package operation
 
 import (
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -64,9 +66,22 @@ func (r *runner) failureOfRun(row *api.Volume, cause *api.Phrase) *ending {
 		why = phrase.ReplayOfStoppedStack(row.Stack(), why)
 	}
 	if op.Replay != nil {
-		why = phrase.ReplayFailed("orch volume "+op.Kind, row.Id, why)
+		why = withWaysOutOfReplay(row, cause, why)
 	}
 	return failure(why)
+}
+
+// withWaysOutOfReplay adds to why a replay has failed what an operator can do about its cause. The other ways lose
+// writes, so they are only named if they can work.
+func withWaysOutOfReplay(row *api.Volume, cause, why *api.Phrase) *api.Phrase {
+	command := "orch volume " + row.Operation.Kind
+	switch {
+	case strings.Contains(phrase.Text(cause), volumeop.TargetIsDown):
+		return phrase.ReplayNeedsTarget(why)
+	case cause.GetCode() == phrase.CaptureFailed("", nil).Code:
+		return phrase.ReplayNotBegun(command, row.Id, why)
+	}
+	return phrase.ReplayFailed(command, row.Id, why)
 }
 
 // collectRuns stores the result of each run of a restore that has succeeded as the work of its row.
