@@ -44,18 +44,28 @@ func (r *run) execute(
 	return errors.Join(r.saveCredentials(ctx, good), r.finishRestore(ctx))
 }
 
-// executeInParallel executes the plans of hosts. Engines that become workers go last, because the cluster refuses to
-// give up its only engine before the successor has that role.
+// executeInParallel executes the plans of hosts. Stopped engines go first, so that the quorum has them while the others
+// restart. Engines that become workers go last, because the cluster refuses to give up its only engine before the
+// successor has that role.
 func (r *run) executeInParallel(ctx context.Context, hosts []*HostState, plans map[*HostState][]Op) {
-	var demoted, others []*HostState
+	var stopped, others, demoted []*HostState
 	for _, s := range hosts {
-		if s.isEngine(r.id) && s.Role != api.RoleEngine {
+		switch {
+		case s.isEngine(r.id) && s.Role != api.RoleEngine:
 			demoted = append(demoted, s)
-		} else {
+		case s.isEngine(r.id) && !s.Facts.isDaemonUp():
+			stopped = append(stopped, s)
+		default:
 			others = append(others, s)
 		}
 	}
 	executePlan := func(s *HostState) { r.executeOn(ctx, s, plans[s]) }
+	each(ctx, r.Parallel, stopped, executePlan)
+	for _, s := range stopped {
+		if r.failed[s.Host] != nil {
+			r.restarting = s // the new binary may be why, and then it would take the other engines down too
+		}
+	}
 	each(ctx, r.Parallel, others, executePlan)
 	each(ctx, r.Parallel, demoted, executePlan)
 }

@@ -22,8 +22,8 @@ func (h *hostRun) awaitTurn(ctx context.Context) error {
 	h.rolling.Lock()
 	h.holdsRolling = true
 	if h.restarting != nil {
-		return fmt.Errorf("it was not restarted, because engine %s isn't back after its own restart: "+
-			"fix that, and run this again", h.restarting)
+		return fmt.Errorf("it was not restarted, because engine %s hasn't come back: fix that, and run this again",
+			h.restarting)
 	}
 	h.restarting = h.HostState
 	h.warnOfPause(ctx)
@@ -48,24 +48,27 @@ func (h *hostRun) warnOfPause(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	if failed := failedIfNeeded(info.Engines, h.Facts.nodeID()); len(failed) > 0 {
+	nodes, _ := nodesByID(ctx, c) // without them, the engines' own states have to do
+	if failed := failedIfNeeded(info.Engines, nodes, h.Facts.nodeID()); len(failed) > 0 {
 		h.warn(OpRestart, "the cluster accepts no changes until it is back, as %s can't stand in for it; "+
 			"tasks keep running", prose.List(failed))
 	}
 }
 
 // failedIfNeeded returns the names of the other engines that can't vote, if there is no quorum without this one.
-func failedIfNeeded(engines []*api.EngineStatus, id string) (failed []string) {
+func failedIfNeeded(engines []*api.EngineStatus, nodes map[string]*api.Node, id string) (failed []string) {
 	voters, remaining := 0, 0
 	for _, e := range engines {
 		if e.State == api.EngineJoining {
 			continue // it has no vote yet
 		}
 		voters++
+		// A new leader, as after the previous restart, presumes for some seconds that all engines can be reached.
+		isDown := e.State == api.EngineUnreachable || nodes[e.NodeId].GetStatus() == api.NodeDown
 		switch {
 		case e.NodeId == id:
 			continue
-		case e.State == api.EngineUnreachable || e.CannotWrite:
+		case isDown || e.CannotWrite:
 			failed = append(failed, e.Name)
 		default:
 			remaining++

@@ -11,11 +11,14 @@ import (
 	"orch/engine/api"
 )
 
-// withEngines is a cluster that only has Info.
+// withEngines is a cluster that only has Info and Nodes.
 type withEngines struct {
 	Cluster
 	engines []*api.EngineStatus
+	nodes   []*api.Node
 }
+
+func (c withEngines) Nodes(context.Context) ([]*api.Node, error) { return c.nodes, nil }
 
 func (c withEngines) Info(context.Context) (*api.InfoResponse, error) {
 	return &api.InfoResponse{Leader: "n1", Engines: c.engines}, nil
@@ -63,7 +66,7 @@ func TestNoEngineRestartsAfterOneThatIsNotBack(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"n1"}, restarted)
-	require.ErrorContains(t, r.failed[r.Hosts[2]], "isn't back after its own restart")
+	require.ErrorContains(t, r.failed[r.Hosts[2]], "hasn't come back")
 }
 
 func TestARestartThatPausesTheClusterGetsAWarning(t *testing.T) {
@@ -78,4 +81,26 @@ func TestARestartThatPausesTheClusterGetsAWarning(t *testing.T) {
 			require.Empty(t, *events)
 		}
 	}
+}
+
+func TestADeadEngineCountsAlthoughANewLeaderPresumesItUp(t *testing.T) {
+	r, events := threeEngines(t)
+	cluster := r.client.(withEngines)
+	cluster.nodes = []*api.Node{{Id: "n3", Status: api.NodeDown}}
+	r.client = cluster
+	require.NoError(t, (&hostRun{run: r, HostState: r.all[0]}).awaitTurn(t.Context()))
+	require.Len(t, *events, 1)
+}
+
+func TestAStoppedEngineHasToComeBackBeforeAnotherRestarts(t *testing.T) {
+	r, events := threeEngines(t)
+	stopped := r.all[2]
+	stopped.Facts = &Facts{Identity: &identity{ClusterID: "c", NodeID: "n3", Role: api.RoleEngine}}
+	restart := []Op{{Kind: OpRestart}, {Kind: OpVerify}}
+	plans := map[*HostState][]Op{r.all[0]: restart, r.all[1]: restart, stopped: {{Kind: OpStart}, {Kind: OpVerify}}}
+	r.executeInParallel(t.Context(), r.all, plans)
+	for _, e := range *events {
+		require.False(t, e.Host != "n3" && e.State == EventStarted, "%v", e)
+	}
+	require.ErrorContains(t, r.failed[r.Hosts[0]], "engine n3")
 }

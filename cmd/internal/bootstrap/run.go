@@ -44,7 +44,7 @@ type run struct {
 	joinsRehearsal bool // Options.Join is a rehearsal
 
 	rolling sync.RWMutex // held while an engine restarts, and for reading while a node is changed
-	// restarting is the engine that hasn't been seen up since its restart, or nil. It is guarded by rolling.
+	// restarting is the engine that hasn't been seen up since its start, or nil. It is guarded by rolling.
 	restarting *HostState
 
 	reporting sync.Mutex // held while Report runs
