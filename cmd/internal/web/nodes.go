@@ -33,7 +33,7 @@ func (s *session) nodes(q url.Values) content {
 		for _, n := range shown {
 			why := cmp.Or(cs.nodes.Unfit[n.Id], cs.dockerError(n))
 			if n.Status != api.NodeUp {
-				why = n.StatusReason
+				why = render.NodeStatusReason(n)
 			}
 			cells := []cell{
 				{Text: n.Name, Address: pathOf("node", n.Name), Note: cs.nodeRole(n)},

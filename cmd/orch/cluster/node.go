@@ -63,7 +63,7 @@ error. -o wide adds labels, runtimes, resources, addresses and versions.`,
 				role += " (leader)"
 			}
 			t.Add(n.Name, role, n.Status, n.Availability, cli.Ago(n.StatusSince), labels(n.Labels), runtimes(n),
-				cmp.Or(unfit[n.Id], n.StatusReason, problem.LostNodeAddress(n), drain.StopNote(n)),
+				cmp.Or(unfit[n.Id], render.NodeStatusReason(n), problem.LostNodeAddress(n), drain.StopNote(n)),
 				fmt.Sprintf("%g", cpus(n)),
 				fmt.Sprintf("%d MiB", memory(n)), nodeAddress(n), n.Id, n.Facts.GetVersion())
 		}
@@ -101,7 +101,7 @@ func printNode(cmd *cobra.Command, r *api.InspectNodeResponse) {
 	n, f := r.Node, r.Node.Facts
 	line("node", "%s (%s)", n.Name, n.Id)
 	line("role", "%s", api.RoleName(n.Role))
-	line("status", "%s for %s  %s", n.Status, cli.Ago(n.StatusSince), n.StatusReason)
+	line("status", "%s for %s  %s", n.Status, cli.Ago(n.StatusSince), render.NodeStatusReason(n))
 	line("availability", "%s", n.Availability)
 	if n.DrainStops {
 		line("drain", "%s", drain.StopNote(n))
