@@ -30,6 +30,8 @@ func TaskReason(t *Task) string {
 	// A task may be ready while it drains, or while its node is unreachable. Without its wait, it would look like any
 	// other.
 	waitsDespiteReady := t.Wait != nil && (isStopping || t.Unreachable)
+	// A held task that is given up never starts, and one that its host can't prepare doesn't wait for another task.
+	awaitsPredecessor := t.Hold && t.Operation == "" && !isStopping && t.Status.GetHostFaultSince() == nil
 	switch {
 	case t.Status.GetIgnoredStopSignal() && t.StopReason != "":
 		return t.StopReason + "; " + t.Status.Message
@@ -39,7 +41,7 @@ func TaskReason(t *Task) string {
 		return t.Note
 	case t.Wait != nil && t.Status.GetState() != TaskState_TASK_STATE_STOPPED:
 		return t.Wait.Reason
-	case t.Hold && t.Operation == "":
+	case awaitsPredecessor:
 		return strings.TrimSuffix("starts once the task before it has stopped: "+t.HoldWhy, ": ")
 	case t.Status.GetMessage() != "":
 		return Failure(t)

@@ -128,7 +128,7 @@ func (s *step) because(t *api.Task) string {
 		return ": its new task hasn't been created yet"
 	case t.Wait != nil:
 		return ": " + t.Wait.Reason
-	case t.Hold && t.HoldWhy != "":
+	case t.Hold && t.HoldWhy != "" && t.Status.GetHostFaultSince() == nil:
 		return ": it starts once the task before it has stopped, since " + t.HoldWhy
 	case t.Hold && t.Status.GetPreparedAt() != nil:
 		for _, old := range s.view.TasksIn(t.SlotId) {
