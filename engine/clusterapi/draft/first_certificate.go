@@ -65,7 +65,7 @@ func (d *Draft) warnOfFirstCertificate(v state.View, r *api.RouteSpec, name stri
 	if name == r.Host {
 		subject = "it" // the warning begins with the route's host name
 	}
-	problem := subject + " has no certificate until the CA has issued the first one, so HTTPS fails meanwhile, " +
+	problem := subject + " has no certificate until the CA has issued the first one, so all requests fail meanwhile, " +
 		"usually for some seconds"
 	// The draft may be a rollback itself, after which one without a number would go further back.
 	current := currentRelease(v, v.Stack(d.Release.Stack))
