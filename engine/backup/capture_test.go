@@ -13,7 +13,6 @@ import (
 	"orch/engine/simulate"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/operation"
-	"orch/internal/restic"
 )
 
 const journal = "app/journal"
@@ -115,18 +114,9 @@ func TestAFailedCaptureEndsItsRestore(t *testing.T) {
 		w.pass(2 * time.Minute)
 		w.requireReplayOutcome(api.OutcomeFailed, reason)
 		w.requireReplayOutcome(api.OutcomeFailed, `cannot back up its history "app/journal"`)
-		w.requireReplayOutcome(api.OutcomeFailed, "; try again; as a last resort")
+		w.requireReplayOutcome(api.OutcomeFailed, "; fix that, and try again; every way back needs the backup target")
 		w.requireReplayOutcome(api.OutcomeFailed, "--backup ID")
 	}
-}
-
-func TestNoWayThatLosesWritesIsAdvisedWhileTheTargetIsDown(t *testing.T) {
-	w := newJournaledWorld(t)
-	w.captureAndReplay()
-	w.must(w.Settle())
-	w.TargetFault("offsite", restic.ErrDown.Error())
-	w.pass(2 * time.Minute)
-	w.requireReplayOutcome(api.OutcomeFailed, "the target can't be reached; the history and all backups are read")
 }
 
 func TestAHistoryIsReplayedWhileItIsBeingRecovered(t *testing.T) {

@@ -105,7 +105,7 @@ func (r Repository) read(ctx context.Context, c call) (*messages, error) {
 
 // hasRefusedLock reports whether a call has failed because a target that responds didn't store its lock.
 func hasRefusedLock(msgs *messages, err error) bool {
-	if errors.Is(err, ErrStalled) || errors.Is(err, ErrDown) {
+	if errors.Is(err, ErrStalled) || errors.Is(err, errDown) {
 		return false
 	}
 	return msgs.has("Save(<lock/") || msgs.has("unable to create lock")

@@ -21,6 +21,7 @@ var (
 	errDenied      = errors.New("the target refuses access")
 	errHostKey     = errors.New("the server's SSH host key is not the one that the target was added with")
 	errCertificate = errors.New("the server's certificate is not trusted")
+	errDown        = errors.New("the target can't be reached")
 	errThrottled   = errors.New("the target throttles requests")
 	errArchived    = errors.New("the target has moved the data to an archive")
 	errRegion      = errors.New("the target rejects the request")
@@ -28,9 +29,6 @@ var (
 	errWrongKey    = fmt.Errorf("%w: no key fits its config", ErrDamaged)
 	errLeftoverKey = fmt.Errorf("%w: it has a key but no config", ErrDamaged)
 )
-
-// ErrDown is the cause of an error if the target doesn't respond.
-var ErrDown = errors.New("the target can't be reached")
 
 const replaceHint = "`orch backup target add NAME URL --replace` "
 
@@ -57,14 +55,14 @@ var causes = []struct {
 		"check that " + Region + " and the host in the URL name the bucket's region"},
 	{errArchived, lazyregexp.New(`not valid for the (object's storage class|current state of the object)`),
 		"bring the objects back to a standard storage class, and remove the lifecycle rule that archives them"},
-	{ErrDown, lazyregexp.New(`server gave HTTP response to HTTPS client`),
+	{errDown, lazyregexp.New(`server gave HTTP response to HTTPS client`),
 		"for a server without TLS, write the URL as s3:http://HOST/BUCKET/PATH"},
 	{errThrottled, lazyregexp.New(`(?i)reduce your (\w+ )?request|SlowDown|Too Many Requests`), ""},
 	{ErrWrongPassword, lazyregexp.New(`wrong password or no key found`), ""},
 	{ErrLocked, lazyregexp.New(`repository is already locked`), ""},
-	{ErrDown, lazyregexp.New(`dial tcp: lookup ([^ .]+[ :]|.*no such host)`),
+	{errDown, lazyregexp.New(`dial tcp: lookup ([^ .]+[ :]|.*no such host)`),
 		"check the host in the URL: it comes before the bucket, as in s3:s3.amazonaws.com/BUCKET/PATH"},
-	{ErrDown, lazyregexp.New(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
+	{errDown, lazyregexp.New(`(?i)dial tcp|connection (refused|reset|lost|closed|timed out)|no route to host|` +
 		`i/o timeout|resolve hostname|Service (Unavailable|is unable)|Bad Gateway|an internal error|` +
 		`ssh command exited|start the sftp session`), ""},
 	{ErrNoRepository, lazyregexp.New(`(unable to open config file: |^Stat\(<config/).*` + notFound +
@@ -194,7 +192,7 @@ func maxTries(request string, cause *failure) (limit int, isLimited bool) {
 	switch {
 	case strings.HasPrefix(request, "Stat(<config/"): // the first request, which restic 0.14 tries once
 		return 1, true
-	case cause == nil || cause.kind == ErrDown: // It may pass, so restic decides when to give up.
+	case cause == nil || cause.kind == errDown: // It may pass, so restic decides when to give up.
 		return 0, false
 	case cause.kind == errSignature: // The first request has passed, and B2 also says this of valid keys at times.
 		return 0, false

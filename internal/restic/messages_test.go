@@ -17,10 +17,10 @@ func TestExplain(t *testing.T) {
 		"ignoring error for /a: write /volume/a: no space left on device":                             errDiskFull,
 
 		`Save(<data/60f1>) returned error, retrying after 1s: Write: sftp: "Failure" (SSH_FX_FAILURE)`: errUnwritable,
-		"ssh: connect to host nas port 22: Connection refused":                                         ErrDown,
+		"ssh: connect to host nas port 22: Connection refused":                                         errDown,
 
 		"Load(<data/60f1>, 9, 0) returned error, retrying after 1s: read: connection reset by peer\n" +
-			"ignoring error for /: id 10ca not found in repository": ErrDown,
+			"ignoring error for /: id 10ca not found in repository": errDown,
 		"Fatal: unable to open config file: Stat: The mount does not exist": nil,
 
 		`{"message_type":"exit_error","code":10,"message":"Fatal: repository does not exist"}`:      ErrNoRepository,
@@ -66,7 +66,7 @@ func TestRetries(t *testing.T) {
 	}{
 		"Please reduce your request rate.":                                {maxThrottledTries, errThrottled},
 		"The operation is not valid for the current state of the object.": {maxHopelessTries, errArchived},
-		"We encountered an internal error. Please try again.":             {0, ErrDown},
+		"We encountered an internal error. Please try again.":             {0, errDown},
 	} {
 		var tries, gaveUp int
 		var reported string

@@ -1,16 +1,12 @@
 package render
 
-import (
-	"strings"
+import "orch/engine/api"
 
-	"orch/engine/api"
-)
-
-// NodeStatusReason returns why a node has its status, or "". The stored reason has the silence at the moment when the
-// node was marked down, which would read as its whole silence.
+// NodeStatusReason returns why a node has its status, or "". The reason of a node that is down is from the moment when
+// it was marked so. By itself, "no heartbeat for 3s" would read as its whole silence.
 func NodeStatusReason(n *api.Node) string {
-	if strings.HasPrefix(n.StatusReason, "no heartbeat for ") { // clients only get the text of phrase.NoHeartbeat
-		return "marked down after " + n.StatusReason
+	if n.Status == api.NodeDown && n.StatusReason != "" {
+		return "was marked down: " + n.StatusReason
 	}
 	return n.StatusReason
 }

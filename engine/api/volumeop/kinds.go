@@ -123,8 +123,5 @@ func Argument(row *api.Volume) string {
 	return row.Id
 }
 
-// TargetIsDown is in the error of a node that can't reach a backup target. The leader recognizes that error by it.
-const TargetIsDown = "the target can't be reached"
-
 // MakeRoomAdvice ends the error of a node that lacks the room for a backup. The leader recognizes that error by it.
 const MakeRoomAdvice = "make room there, or choose another node with --node"

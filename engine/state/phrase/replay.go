@@ -21,8 +21,6 @@ var (
 			"`%[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
 	// ReplayNotBegun is like ReplayFailed, for a failure that another time wouldn't avoid.
 	ReplayNotBegun = with3[string, string, *api.Phrase]("replay_not_begun",
-		"%[3]s; try again; as a last resort, `%[1]s %[2]s --backup ID` returns to one of its own backups, without "+
-			"the later writes")
-	ReplayNeedsTarget = with1[*api.Phrase]("replay_needs_target",
-		"%s; the history and all backups are read through that target, so try again once it responds")
+		"%[3]s; fix that, and try again; every way back needs the backup target; if that works, as a last resort, "+
+			"`%[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
 )

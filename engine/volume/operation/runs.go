@@ -1,14 +1,12 @@
 package operation
 
 import (
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -71,14 +69,11 @@ func (r *runner) failureOfRun(row *api.Volume, cause *api.Phrase) *ending {
 	return failure(why)
 }
 
-// withWaysOutOfReplay adds to why a replay has failed what an operator can do about its cause. The other ways lose
-// writes, so they are only named if they can work.
+// withWaysOutOfReplay adds to why a replay has failed what an operator can do about its cause. An earlier time
+// doesn't help if the history couldn't be backed up, and neither does another backup if the target is the cause.
 func withWaysOutOfReplay(row *api.Volume, cause, why *api.Phrase) *api.Phrase {
 	command := "orch volume " + row.Operation.Kind
-	switch {
-	case strings.Contains(phrase.Text(cause), volumeop.TargetIsDown):
-		return phrase.ReplayNeedsTarget(why)
-	case cause.GetCode() == phrase.CaptureFailed("", nil).Code:
+	if cause.GetCode() == phrase.CaptureFailed("", nil).Code {
 		return phrase.ReplayNotBegun(command, row.Id, why)
 	}
 	return phrase.ReplayFailed(command, row.Id, why)
