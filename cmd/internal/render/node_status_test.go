@@ -12,6 +12,6 @@ import (
 
 func TestTheSilenceOfADeadNodeIsNotShownAsItsPresentOne(t *testing.T) {
 	dead := phrase.Worded(&api.Node{Status: api.NodeDown, StatusReasonPhrase: phrase.NoHeartbeat(3 * time.Second)})
-	require.Equal(t, "was marked down: no heartbeat for 3s", NodeStatusReason(dead))
+	require.Equal(t, "first noticed: no heartbeat for 3s", NodeStatusReason(dead))
 	require.Empty(t, NodeStatusReason(&api.Node{Status: api.NodeUp}))
 }
