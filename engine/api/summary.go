@@ -31,7 +31,8 @@ func TaskReason(t *Task) string {
 	// other.
 	waitsDespiteReady := t.Wait != nil && (isStopping || t.Unreachable)
 	// A held task that is given up never starts, and one that its host can't prepare doesn't wait for another task.
-	awaitsPredecessor := t.Hold && t.Operation == "" && !isStopping && t.Status.GetHostFaultSince() == nil
+	canStart := !isStopping && t.Status.GetHostFaultSince() == nil
+	awaitsPredecessor := t.Hold && t.Operation == "" && canStart
 	switch {
 	case t.Status.GetIgnoredStopSignal() && t.StopReason != "":
 		return t.StopReason + "; " + t.Status.Message
