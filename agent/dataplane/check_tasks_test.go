@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -64,7 +65,21 @@ func newNarrowPath(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	awaitReply(t, here, "10.1.0.3")
 	return here
+}
+
+// awaitReply waits until an address answers pings from a namespace. The kernel activates a new link in the background,
+// and drops its frames until then. If the ARP request is among them, the next one takes a second.
+func awaitReply(t *testing.T, namespace, address string) {
+	ping := volley{sizes: []int{smallestPacket}, timeout: checkTimeout}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.NoError(c, sockets.InNamespace(namespace, func() error {
+			answered, _ := ping.send(t.Context(), address)
+			assert.Equal(c, echoes{true}, answered)
+			return nil
+		}))
+	}, time.Minute, 10*time.Millisecond)
 }
 
 func TestFramesBetweenTasks(t *testing.T) {

@@ -43,13 +43,16 @@ func (v volley) send(ctx context.Context, address string) (answered echoes, took
 	id := []byte(rand.Text())
 	started := time.Now()
 	for number, size := range v.sizes {
-		_ = c.SetDeadline(time.Now().Add(v.timeout + v.pause)) // it only fails for a closed socket
-		_, _ = c.Write(numberedPing(id, number, size))         // one that can't be sent gets no reply
+		_ = c.SetWriteDeadline(time.Now().Add(v.timeout)) // it only fails for a closed socket
+		_, _ = c.Write(numberedPing(id, number, size))    // one that can't be sent gets no reply
 		if v.pause > 0 && !wake.Sleep(ctx, v.pause) {
 			return answered, 0
 		}
 	}
 	reply := make([]byte, 1<<16)
+	// The time counts from here, as a read past its deadline ignores the replies that are waiting. A process that has
+	// stalled while it sent would take them for lost.
+	_ = c.SetReadDeadline(time.Now().Add(v.timeout))
 	for slices.Contains(answered, false) {
 		n, _, err := c.ReadFromIP(reply) // without its IP header
 		if err != nil {
@@ -63,7 +66,7 @@ func (v volley) send(ctx context.Context, address string) (answered echoes, took
 		}
 		if took == 0 {
 			took = time.Since(started)
-			_ = c.SetDeadline(time.Now().Add(lateReplyTimeout))
+			_ = c.SetReadDeadline(time.Now().Add(lateReplyTimeout))
 		}
 	}
 	return answered, took
