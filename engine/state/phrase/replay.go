@@ -17,8 +17,8 @@ var (
 			"`orch stack start %[1]s` first")
 	// ReplayFailed has the command (`orch volume restore` or `orch volume recover`), the volume and the cause.
 	ReplayFailed = with3[string, string, *api.Phrase]("replay_failed",
-		"%[3]s; try again, or choose an earlier time with --at; as a last resort, "+
-			"`%[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
+		"%[3]s; try again; every way back needs the backup target; if that works, choose an earlier time with --at; "+
+			"as a last resort, `%[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
 	// ReplayNotBegun is like ReplayFailed, for a failure that another time wouldn't avoid.
 	ReplayNotBegun = with3[string, string, *api.Phrase]("replay_not_begun",
 		"%[3]s; fix that, and try again; every way back needs the backup target; if that works, as a last resort, "+
