@@ -112,11 +112,14 @@ func (w *writer) putCertificate(cert *api.Certificate) {
 	}
 }
 
+// IsStandIn reports whether a row, which may be nil, has the pair of an earlier cert() instead of a CA's certificate.
+func IsStandIn(c *api.Certificate) bool { return c.GetIssuer() == api.TLSSecret }
+
 // putStandIns gives host names a certificate to serve until a CA has issued one. An order in progress goes on.
 func (w *writer) putStandIns(standIns []*api.Certificate) {
 	for _, standIn := range standIns {
 		stored := w.Certificate(standIn.Name)
-		if stored.GetExpiresAt().AsTime().After(w.now.AsTime()) {
+		if stored.GetExpiresAt().AsTime().After(w.now.AsTime()) && !IsStandIn(stored) {
 			continue // it has been issued since the release was planned
 		}
 		cert := proto.CloneOf(standIn)

@@ -27,12 +27,17 @@ func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *D
 			continue
 		}
 		for _, name := range spec.RouteNames(r) {
-			if !isServedWithoutCA(running, name) || certs.HasValid(v, name, now) {
+			hasValid := certs.HasValid(v, name, now)
+			// The stand-in of an earlier change may be older than the pair that is served now.
+			hasOneFromCA := hasValid && !state.IsStandIn(v.Certificate(name))
+			if !isServedWithoutCA(running, name) || hasOneFromCA {
 				continue
 			}
 			pair, _ := servedFor(own, running, name)
 			if !canStandIn(v, pair, now) {
-				d.warnOfFirstCertificate(v, r, name)
+				if !hasValid {
+					d.warnOfFirstCertificate(v, r, name)
+				}
 				continue
 			}
 			key, err := b.Key.Seal(state.CertificateKey(name), pair.Key)

@@ -140,3 +140,15 @@ func TestAPairStandsInUntilTheFirstCertificateArrives(t *testing.T) {
 	require.Empty(t, unchanged.Changes)
 	require.Empty(t, unchanged.standIns)
 }
+
+func TestANewerPairReplacesAStandIn(t *testing.T) {
+	h := newHistory(t)
+	for range 2 {
+		chain, key := newPairFiles(t)
+		pair, err := certs.ParsePair(chain, key)
+		require.NoError(t, err)
+		h.commit(h.routedDraft(api.TLSSecret, chain, key, "", "x.a.test"))
+		h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test"))
+		require.Equal(t, pair.Chain, h.b.View().Certificate("x.a.test").GetChain())
+	}
+}
