@@ -30,15 +30,28 @@ func (c *comparison) signOfData(name string) string {
 	if changed := c.changedIn(dir); len(changed) > 0 {
 		return slices.Min(changed)
 	}
-	if dir == "." {
+	if dir == "." || c.hasProjectFiles(dir) {
 		return ""
 	}
+	return c.signOfData(dir)
+}
+
+// hasProjectFiles reports whether files of the project are in or below a directory.
+func (c *comparison) hasProjectFiles(dir string) bool {
 	for delivered := range c.record.Base {
 		if isBelow(delivered, dir) {
-			return ""
+			return true
 		}
 	}
-	return c.signOfData(dir)
+	// A text file that this delivery brings back counts already. Otherwise the files beside it would be held back now,
+	// and arrive unannounced with the next start of a task.
+	for deleted := range c.record.Deleted {
+		want := c.wanted[deleted]
+		if isBelow(deleted, dir) && want.Digest != missing && !want.isBinary() {
+			return true
+		}
+	}
+	return false
 }
 
 // changedIn returns the files of a directory that tasks have added, changed or deleted. Its subfolders don't count, or

@@ -193,6 +193,14 @@ func TestARollbackUndoesAReleaseThatHasLeftALog(t *testing.T) {
 	n.requireFiles("good=1 log=x")
 }
 
+func TestAFolderThatComesBackBesideDataGetsItsNewFilesAtOnce(t *testing.T) {
+	n := deployedNode(t, "a=1 dir/b=1")
+	n.deploy("a=1")
+	n.tasksLeave("a=1 log=x")
+	require.Empty(t, n.deploy("a=1 dir/b=1 dir/new=#1"))
+	n.requireFiles("a=1 dir/b=1 dir/new=#1 log=x")
+}
+
 func TestARunningTaskGetsRidOfAFailedReleasesFiles(t *testing.T) {
 	n := newNode(t, "a=1")
 	first := n.release("a=1")
