@@ -17,7 +17,8 @@ var historyFunc = &Func{
 	Returns: "history",
 	Params: []Param{
 		{Name: "of", Kind: mountedKind, Position: true, PerTask: true,
-			Doc: "The volume whose changes it records. If its name includes task.slot, slot 1's volume is replayed."},
+			Doc: "The volume whose changes it records. If slots have their own volumes or copies, it must record " +
+				"those of slot 1."},
 		{Name: "spans", Kind: argvKind,
 			Doc: `Command that prints a line "ID FROM TO" for each period in which any moment can be restored, ` +
 				"oldest first. It runs in the service's task. A gap ends a span, and so does any replacement of the " +

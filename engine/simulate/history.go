@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -120,6 +121,9 @@ func (w *World) reachableCopies(v state.View) map[string]writtenCopy {
 			// service's name, which no longer leads to them.
 			if !state.Live(v.Task(task)) {
 				continue
+			}
+			if !strings.HasSuffix(v.Task(task).SlotId, ".1") {
+				continue // other slots may have copies of their own, which no history records
 			}
 			for _, u := range a.mounts[task] {
 				if !u.ReadOnly {
