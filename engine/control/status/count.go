@@ -20,6 +20,7 @@ import (
 type tally struct {
 	liveTasks            int
 	upToDateSlots        int  // their only live task is ready, and has the service's version
+	hasUpToDateSurplus   bool // one of those isn't regular
 	completedSlots       int  // their task has exited with code 0 and isn't restarted
 	slotsWithoutRoom     int  // only autoscale wants them, and they have never had room
 	hasTaskOrNodeFailure bool // a task is missing for such a reason, and not merely because it is new
@@ -111,6 +112,7 @@ func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task, isServedByTwin bo
 		s.tally.whyNotRestarted = cmp.Or(s.tally.whyNotRestarted, WhyNotRestarted(s.svc, slot, tasks))
 	case found.live == 1 && found.updated:
 		s.tally.upToDateSlots++ // also if it isn't regular: judge then finds that there are too many
+		s.tally.hasUpToDateSurplus = s.tally.hasUpToDateSurplus || !isRegular
 	case isRegular && state.IsScaledAway(latest): // the count has risen again while the task drains
 		s.noteOldTask(latest)
 	case s.Mode == api.ModeGlobal && !found.updated:

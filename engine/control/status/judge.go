@@ -121,7 +121,7 @@ func (s *summary) judgeTasks() {
 		s.setPending(api.ServiceReloading, reload.Waits)
 	case s.tally.liveTasks == 0 && s.awaitsAnchor():
 		s.setPending(api.ServiceWaiting, fmt.Sprintf("waiting until %s has a task", s.svc.Spec.Placement.Near))
-	case s.missingSlots() == 0 && s.tally.liveTasks == s.tally.upToDateSlots: // no task is missing or left over
+	case s.missingSlots() == 0 && !s.hasLeftOverTask():
 		s.judgeConverged()
 	case s.tally.whyFailing != "":
 		s.setFailed(api.ServiceFailing, s.tally.whyFailing)
@@ -133,6 +133,12 @@ func (s *summary) judgeTasks() {
 	default:
 		s.setPending(s.progressState(), s.progressReason())
 	}
+}
+
+// hasLeftOverTask reports whether a live task isn't that of an up-to-date regular slot. The count of slots can be right
+// with one, as when a superseded canary serves while a regular slot has no task.
+func (s *summary) hasLeftOverTask() bool {
+	return s.tally.liveTasks != s.tally.upToDateSlots || s.tally.hasUpToDateSurplus
 }
 
 const surplusStops = "waiting for surplus tasks to stop"
