@@ -2,10 +2,12 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // This file words the advice for files that a restored database may refer to in vain.
@@ -54,15 +56,20 @@ func (p *part) adviseAddingMoved(v state.View) string {
 	if p.chosen == nil || v.Node(p.row.NodeId).GetStatus() == api.NodeUp {
 		return ""
 	}
-	source := first(p.knownCopies(v), func(row *api.Volume) bool {
-		return isLeftByMove(row) && row.Trash.Operation == p.row.Operation.GetId()
+	// A copy from before the data was last replaced has files that an operator has discarded.
+	since := span.Later(takenAt(p.chosen), replacedAt(v, p.row))
+	sources := filter(p.knownCopies(v), func(row *api.Volume) bool {
+		if !isLeftByMove(row) || !row.Trash.At.AsTime().After(since) {
+			return false
+		}
+		return !row.Missing && !row.Trash.Purge && v.Node(row.NodeId).GetStatus() == api.NodeUp
 	})
-	if source == nil || !source.Trash.At.AsTime().After(takenAt(p.chosen)) {
+	if len(sources) == 0 {
 		return ""
 	}
-	if source.Missing || source.Trash.Purge || v.Node(source.NodeId).GetStatus() != api.NodeUp {
-		return ""
-	}
+	source := slices.MaxFunc(sources, func(a, b *api.Volume) int {
+		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
+	})
 	return fmt.Sprintf("; the copy that a move left on %s has the files until %s, and %s",
 		source.NodeName, formatTime(source.Trash.At.AsTime()), p.howToAddCopy(v, source, "adds them"))
 }

@@ -41,6 +41,11 @@ func TestAStackComesBackAsOne(t *testing.T) {
 				"`orch volume export shop/uploads --node n3 --generation 1 .*if node n1 comes back",
 			"orch volume ls --trash => shop/uploads +n3 .*moved to node",
 		},
+		"even after a recovery that has failed": {
+			"wait 10m", "orch volume move shop/uploads n1", "down n1", "wait 10m", "target unreachable",
+			"orch volume recover --from n1 => error: ", "target works", "wait 10m",
+			"orch volume recover --from n1 => the copy that a move left on n3",
+		},
 		"as the list of volumes advises": {
 			"down n3", "wait 1m",
 			"orch volume ls => bring node n3 back.*gone for good, `orch volume recover shop/uploads`",
