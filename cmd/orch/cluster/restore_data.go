@@ -44,6 +44,8 @@ type recovery struct {
 	stacks   []*api.StackStatus
 	backedUp map[string]bool // by id of a volume
 
+	replanned map[string]bool // by the key of a row
+
 	refillable map[string]bool // by id of a service; see findRefillable
 	emptied    []string        // ids of the replicas that this run has given up
 	// recoveries has the last recovery that was seen in each row, by the row's key. The summary can't read them from
@@ -191,10 +193,7 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 	tried := map[string]bool{}    // by the key of a row
 	followed := map[string]bool{} // by the id of an operation
 	shouldStart := func(v *api.VolumeStatus) bool { return !tried[v.Row.Key()] && r.needsRecovery(v) }
-	replanned := map[string]bool{} // by the key of a row
-	shouldReplan := func(v *api.VolumeStatus) bool {
-		return !replanned[v.Row.Key()] && render.HasFallenShort(v.Row.Operation)
-	}
+	r.replanned = map[string]bool{}
 	// Each round takes one step and reads the rows again, as a recovery also covers the volumes that are tied to it.
 	for {
 		if err := r.refresh(ctx); err != nil {
@@ -204,10 +203,10 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 			r.startEmpty(ctx, r.volumes[i].Row)
 			continue
 		}
-		if i := slices.IndexFunc(r.volumes, shouldReplan); i >= 0 {
+		if i := slices.IndexFunc(r.volumes, r.shouldReplan); i >= 0 {
 			row := r.volumes[i].Row
 			r.say("%s", render.FallenShortText(row))
-			replanned[row.Key()] = true
+			r.replanned[row.Key()] = true
 			tried[row.Key()] = false
 			continue
 		}
@@ -236,10 +235,23 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 		// A failed recovery doesn't stop the others. Its rows keep the reason for the summary.
 		err := render.FollowVolumeOperation(r.cmd, r.client, op.Id, "text")
 		if exit, ok := errors.AsType[*cli.ExitError](err); ok && ctx.Err() == nil {
-			fmt.Fprintln(r.cmd.ErrOrStderr(), exit.Text)
+			r.reportFailure(ctx, op.Id, exit.Text)
 		} else if err != nil {
 			return err
 		}
+	}
+}
+
+func (r *recovery) shouldReplan(v *api.VolumeStatus) bool {
+	return !r.replanned[v.Row.Key()] && render.HasFallenShort(v.Row.Operation)
+}
+
+// reportFailure prints why a recovery has failed, unless it gets another plan: its advice would then only mislead.
+func (r *recovery) reportFailure(ctx context.Context, operation, text string) {
+	_ = r.refresh(ctx) // if the error lasts, the next refresh returns it
+	isReplanned := func(v *api.VolumeStatus) bool { return v.Row.Operation.GetId() == operation && r.shouldReplan(v) }
+	if !slices.ContainsFunc(r.volumes, isReplanned) {
+		fmt.Fprintln(r.cmd.ErrOrStderr(), text)
 	}
 }
 

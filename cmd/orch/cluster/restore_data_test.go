@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"io"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -143,4 +144,24 @@ func TestARecoveryThatFallsShortGetsOneMorePlan(t *testing.T) {
 	r.cmd.SetOut(io.Discard)
 	require.NoError(t, r.recoverVolumes(t.Context()))
 	require.Equal(t, 2, c.attempts)
+}
+
+func TestAFailureThatGetsAnotherPlanIsNotPrinted(t *testing.T) {
+	c := &shortArchive{}
+	c.facts = make([]*api.NodeFacts, 20)
+	_, err := c.RestoreVolume(t.Context(), nil)
+	require.NoError(t, err)
+	c.row.Operation.Id = "short"
+	var printed strings.Builder
+	r := &recovery{
+		cmd: &cobra.Command{}, client: c, record: &datadir.Restored{}, replanned: map[string]bool{},
+		recoveries: map[string]*api.VolumeOperation{},
+	}
+	r.cmd.SetErr(&printed)
+
+	r.reportFailure(t.Context(), "short", "first")
+	r.reportFailure(t.Context(), "other", "unrelated")
+	r.replanned[c.row.Key()] = true
+	r.reportFailure(t.Context(), "short", "second")
+	require.Equal(t, "unrelated\nsecond\n", printed.String())
 }
