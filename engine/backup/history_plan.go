@@ -36,6 +36,9 @@ func (p *part) useHistory(v state.View, r *api.RestoreVolumeRequest, found Findi
 		p.chosen = cmp.Or(confirmedDump, newerDump)
 		p.fallsBackToDump = true
 		p.note("%s gets a backup instead of a replay of its history, because %s", p.id, c.whyDump)
+		if newerDump != nil && p.chosen == newerDump {
+			p.noteAlarmOfArchive(v)
+		}
 		if at := r.At.AsTime(); at.After(now) {
 			p.note("%s is in the future, so %s only goes to the time of that backup", formatTime(at), p.id)
 		}
@@ -55,6 +58,15 @@ func (p *part) useHistory(v state.View, r *api.RestoreVolumeRequest, found Findi
 			p.note("%s can't report its gaps while its stack is stopped, so if the replay falls short, start the "+
 				"stack and try again", c.Replay.History)
 		}
+	}
+}
+
+// noteAlarmOfArchive says how to answer the archive of postgres() once its database has got a newer dump. The archive
+// can't tell that the dump has its commits, so it offers a restore that would only drop later ones.
+func (p *part) noteAlarmOfArchive(v state.View) {
+	if h := v.HistoryOf(p.id); h.Commands == nil {
+		p.note("if `orch doctor` then says that the database has other data, run `orch exec %s/%s pitr dismiss`, "+
+			"not `pitr restore`", api.StackOfSubject(p.id), h.Service)
 	}
 }
 

@@ -86,6 +86,22 @@ func TestOnlyItsOwnNameTakesAHistoryBack(t *testing.T) {
 	require.Empty(t, warnings)
 }
 
+func TestANewerDumpComesWithTheAnswerToTheArchivesAlarm(t *testing.T) {
+	var archive *api.ServiceSpec
+	w := journaledBlog(t, func(s *api.StackSpec) {
+		s.Volumes[len(s.Volumes)-1].History = nil
+		archive = s.Services[len(s.Services)-1]
+		archive.Name = s.Services[0].Name + "-archive"
+		archive.Task.Command = []string{"sh", "/opt/orch/archive/receive.sh"}
+		archive.Task.Env = map[string]string{"ORCH_PG_ARCHIVE": archive.Task.Mounts[0].Target}
+		s.Volumes[len(s.Volumes)-1].Backup.Service = archive.Name
+	})
+	w.loseNodesOf(data)
+	w.pass(time.Minute)
+	plan := w.accepted(w.planWithSpans(recoveryOf(data), w.spanAgo("s", 80, 50)))
+	require.Contains(t, strings.Join(plan.Warnings, "\n"), "run `orch exec app/"+archive.Name+" pitr dismiss`")
+}
+
 func TestARecoveryReplaysToTheEnd(t *testing.T) {
 	w := journaledBlog(t)
 	w.loseNodesOf(data)
