@@ -215,8 +215,25 @@ func (h *history) restart(t *rapid.T) {
 	if rapid.IntRange(0, 3).Draw(t, "node") == 3 {
 		require.NoError(t, os.RemoveAll(h.folder.StateDir))
 		h.hasMoved = true
+		h.forgetOldHolds(t)
 	}
 	h.startTask(t, false)
+}
+
+// forgetOldHolds applies the limit that docs/reference/compose.md states for a move: a change that was held back before
+// the oldest release that is kept looks like a task's change, as no release shows that the project has made it.
+func (h *history) forgetOldHolds(t *rapid.T) {
+	_, vol := h.cluster.assigned()
+	versions := map[string]int{}
+	for _, f := range vol.FileVersions {
+		versions[f.Path]++
+	}
+	actual := readFiles(t, h.volumeDir())
+	for _, f := range vol.Files {
+		if versions[f.Path] == 1 && actual[f.Path] != string(f.Content) {
+			h.touched[f.Path] = true
+		}
+	}
 }
 
 // startTask delivers the current release, and checks what must hold for every delivery.
