@@ -20,8 +20,8 @@ func (w *writer) abandonVolumes(nodeID, nodeName string) error {
 		}
 		switch {
 		case row.Busy():
-			return refuse(InUse, "the %s of volume %q on node %q is in progress: wait for its end, or cancel it "+
-				"with `%s`", volumeop.Of(row.Operation).Noun, row.Id, nodeName, volumeop.CancelCommand(row))
+			return refuse(InUse, "the %s of volume %q on node %q is in progress: %s",
+				volumeop.Of(row.Operation).Noun, row.Id, nodeName, volumeop.HowToEnd(row))
 		case !row.InTrash():
 			w.trashVolume(row, phrase.TrashAbandoned)
 		case row.Trash.Until == nil: // it was to stay in the trash for good, and now expires too

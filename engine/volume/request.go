@@ -156,14 +156,9 @@ func wereTrashedTogether(rows []*api.Volume) bool {
 // checkIdle returns an error if an operation on one of the rows is in progress.
 func checkIdle(rows ...*api.Volume) error {
 	for _, row := range rows {
-		if row.Busy() && row.Operation.Committed() { // it can't be cancelled any more
-			return refuse(state.InUse, "the %s of volume %q on node %q is in progress: wait until its tasks are "+
-				"ready, or stop them with `orch stack stop %s`",
-				volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, row.Stack())
-		}
 		if row.Busy() {
-			return refuse(state.InUse, "the %s of volume %q on node %q is in progress: wait for its end, or cancel it "+
-				"with `%s`", volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, volumeop.CancelCommand(row))
+			return refuse(state.InUse, "the %s of volume %q on node %q is in progress: %s",
+				volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, volumeop.HowToEnd(row))
 		}
 	}
 	return nil

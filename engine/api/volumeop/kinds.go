@@ -115,6 +115,14 @@ func CancelCommand(row *api.Volume) string {
 	return Of(row.Operation).Cancel.Fill(Argument(row), "", "")
 }
 
+// HowToEnd returns the advice for an operator whose request has to wait for a row's operation.
+func HowToEnd(row *api.Volume) string {
+	if row.Operation.Committed() { // it can't be cancelled any more
+		return "wait until its tasks are ready, or stop them with `orch stack stop " + row.Stack() + "`"
+	}
+	return "wait for its end, or cancel it with `" + CancelCommand(row) + "`"
+}
+
 // Argument returns how commands name a row's operation: by its volume, or by its stack if it restores all of that.
 func Argument(row *api.Volume) string {
 	if row.Operation.GetOfStack() {

@@ -83,8 +83,8 @@ func (b *Builder) RenameVolume(
 func checkAtRest(v state.View, stack string) error {
 	for _, row := range v.VolumesOf(stack) {
 		if row.Busy() {
-			return fmt.Errorf("the %s of volume %q is in progress: wait for its end, or cancel it with `%s`",
-				volumeop.Of(row.Operation).Noun, row.Id, volumeop.CancelCommand(row))
+			return fmt.Errorf("the %s of volume %q is in progress: %s",
+				volumeop.Of(row.Operation).Noun, row.Id, volumeop.HowToEnd(row))
 		}
 	}
 	if r := v.Underway(stack); r != nil && !v.Stack(stack).Stopped {
