@@ -199,7 +199,8 @@ func (f *bootstrapFlags) addOperator(
 		if isTaken(err) {
 			continue
 		}
-		if err == nil && n > 1 {
+		// In a rehearsal, the other key is the one that this user has for the real cluster.
+		if err == nil && n > 1 && !f.backup.rehearse {
 			f.contextNotes += fmt.Sprintf("Added you as operator %s, because %s has another key. If nobody uses that "+
 				"key any more, revoke it with `orch operator rm %[2]s`.\n", numbered(name, n), name)
 		}

@@ -112,3 +112,17 @@ func TestBootstrapReplacesADeletedContext(t *testing.T) {
 	_, err := clients.ReadContext("prod")
 	require.NoError(t, err)
 }
+
+func TestARehearsalDoesNotAdviseRevokingTheRealKey(t *testing.T) {
+	sign := func(_ context.Context, name string, _ []byte) (*api.OperatorCredentials, error) {
+		if name == operatorName() {
+			return nil, errors.New("it already exists, with another key")
+		}
+		return &api.OperatorCredentials{}, nil
+	}
+	f := &bootstrapFlags{}
+	f.backup.rehearse = true
+	_, _, err := f.addOperator(t.Context(), nil, sign)
+	require.NoError(t, err)
+	require.Empty(t, f.contextNotes)
+}
