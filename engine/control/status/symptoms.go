@@ -189,8 +189,8 @@ func qualifyArchiveAdvice(advice string) string {
 	if !strings.Contains(advice, " pitr restore end-") {
 		return advice
 	}
-	return "after `orch volume undelete`, a recovery that has reported those commits, or a restore that has brought " +
-		"them back or was meant to discard them, only dismiss this; otherwise, " + advice
+	return "after `orch volume undelete`, a recovery that has reported those commits or used a later backup, or a " +
+		"restore that has brought them back or was meant to discard them, only dismiss this; otherwise, " + advice
 }
 
 // slotsWithSame returns the sorted names of the slots whose symptoms have the same port and text as an example.
