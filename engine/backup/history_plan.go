@@ -193,3 +193,12 @@ func commandForBackup(r *api.RestoreVolumeRequest, volume, backup string) string
 	}
 	return fmt.Sprintf("`orch volume restore %s --backup %s`", volume, backup)
 }
+
+// afterRecovery returns the end of a warning that offers another backup. Without a terminal, and in the restore of a
+// cluster, operators only read it once the volume is no longer lost.
+func afterRecovery(r *api.RestoreVolumeRequest) string {
+	if !r.Recover {
+		return ""
+	}
+	return "; once the volume is recovered, use `restore` in place of `recover`"
+}

@@ -93,8 +93,8 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 		return ""
 	}
 	command := commandForBackup(r, p.id, newest.ShortID())
-	return fmt.Sprintf("backup %s of %s is newer, but is skipped, as its set is incomplete; %s chooses it anyway",
-		newest.ShortID(), p.id, command)
+	return fmt.Sprintf("backup %s of %s is newer, but is skipped, as its set is incomplete; %s chooses it anyway%s",
+		newest.ShortID(), p.id, command, afterRecovery(r))
 }
 
 // mismatchWarning returns a warning if a database will be newer than some files, or else "".
@@ -162,7 +162,7 @@ func olderFilesWarning(v state.View, r *api.RestoreVolumeRequest, db, files *par
 	}
 	if r.Recover && match != nil && !db.row.Busy() {
 		return fmt.Sprintf("%s; `orch volume recover %s --backup %s` matches the files instead, but loses %s more of "+
-			"its writes", text, db.id, match.ShortID(), formatGap(takenAt(match), dbAt))
+			"its writes%s", text, db.id, match.ShortID(), formatGap(takenAt(match), dbAt), afterRecovery(r))
 	}
 	return fmt.Sprintf("%s; `orch backup ls %s` lists its older backups", text, db.id)
 }

@@ -117,7 +117,8 @@ func (r *Restoration) warnIfReplacedIsSkipped(
 	}
 	text := fmt.Sprintf("backup %s of %s is newer, but is skipped, as a restore or an undelete has replaced its data",
 		skipped.ShortID(), row.Id)
-	r.warnAndOffer(text, skipped, "; "+commandForBackup(request, row.Id, skipped.ShortID())+" chooses it anyway")
+	command := commandForBackup(request, row.Id, skipped.ShortID())
+	r.warnAndOffer(text, skipped, "; "+command+" chooses it anyway"+afterRecovery(request))
 }
 
 // otherVolumeWarnings warns about the other volumes of an operation's tasks, whose data may not match the backup.

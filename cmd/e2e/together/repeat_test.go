@@ -16,7 +16,7 @@ func TestRepeatedCommands(t *testing.T) {
 		"backup run shop":                    {"", "is complete", "is complete"},
 		"stack stop shop":                    {"", "is stopped", "is stopped"},
 		"volume recover --from n2":           {"n2 is down", "Recovered shop/data", "^Nothing to recover"},
-		"volume recover shop/data":           {"n2 is down", "Recovered shop/data", "error: .*already recovered"},
+		"volume recover shop/data":           {"n2 is down", "Recovered shop/data", "error: .*recovered.*--backup"},
 		"volume recover shop/data --from n2": {"n2 is down", "Recovered shop/data", "error: .*already recovered"},
 		"rollout promote shop/web":           {"a canary waits", "error: admin has already sent", "already sent"},
 	} {

@@ -34,8 +34,8 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 		return nil, err
 	}
 	if !IsLost(v, row) && wasRecovered(row) {
-		return nil, refuse(state.InUse, "volume %q is already recovered, and isn't lost: node %q is up and has it",
-			row.Id, row.NodeName)
+		return nil, refuse(state.InUse, "volume %q is already recovered, and isn't lost: node %q is up and has it; "+
+			"to give it another backup, use `orch volume restore` with --backup", row.Id, row.NodeName)
 	}
 	if !IsLost(v, row) {
 		return nil, volume.NothingToRecover.Refuse(row,
