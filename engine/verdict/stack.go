@@ -89,7 +89,7 @@ func compareHealth(a, b *api.HealthVerdict) int {
 // weightOf ranks the causes of services in the same state, so that a stack names the database and not its clients.
 func weightOf(cause *api.VerdictCause) int {
 	switch {
-	case cause.GetCode() == api.CauseFirstStart:
+	case cause.GetCode() == api.CauseFirstStart, cause.GetCode() == api.CauseRemoved:
 		return 0
 	case isOrdinary(cause):
 		return 1
