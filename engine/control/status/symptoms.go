@@ -171,7 +171,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 	case api.SymptomWarning:
 		// A task may not know the names of its stack and service, so its advice has these placeholders.
 		names := strings.NewReplacer(" STACK/SERVICE ", " "+svc.Id+" ", " STACK/", " "+svc.Stack+"/")
-		advice := qualifyArchiveAdvice(names.Replace(first.Advice))
+		advice := qualifyArchiveAdvice(svc, names.Replace(first.Advice))
 		p.Text = tasks + ": " + first.Text
 		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomLimitNear, api.SymptomLimitReached:
@@ -185,12 +185,14 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 // qualifyArchiveAdvice returns a task's advice, with a caution if it is from PostgreSQL's archive and would bring
 // replaced data back. The archive can't always tell an operator's choice from an accident. The caution is added here
 // because deployed archives keep their scripts.
-func qualifyArchiveAdvice(advice string) string {
+func qualifyArchiveAdvice(svc *api.Service, advice string) string {
 	if !strings.Contains(advice, " pitr restore end-") {
 		return advice
 	}
-	return "after `orch volume undelete`, a recovery that has reported those commits or used a later backup, or a " +
-		"restore that has brought them back or was meant to discard them, only dismiss this; otherwise, " + advice
+	// The command that drops no writes comes first.
+	return "run `orch exec " + svc.Id + " pitr dismiss` if this follows `orch volume undelete`, a recovery that has " +
+		"reported those commits or used a later backup, or a restore that has brought them back or was meant to " +
+		"discard them; otherwise, " + advice
 }
 
 // slotsWithSame returns the sorted names of the slots whose symptoms have the same port and text as an example.
