@@ -62,7 +62,7 @@ func discover(patterns []string, only *regexp.Regexp) ([]*property, error) {
 
 func scopeOf(test string, isSimulated bool) scope {
 	switch {
-	case test == "TestEveryRuleHolds":
+	case test == "TestEveryRuleHolds", test == "TestAdviceWorks":
 		return wholeProduct
 	case isSimulated:
 		return simulatedEngine

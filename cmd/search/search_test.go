@@ -31,8 +31,8 @@ func TestDiscover(t *testing.T) {
 	}, found(sample, ""))
 	require.Equal(t, map[string]scope{"TestNeverSilentlyEmpty": simulatedEngine},
 		found("orch/engine/simulate/simtest", "Silently|Transcripts"))
-	require.Equal(t, map[string]scope{"TestEveryRuleHolds": wholeProduct},
-		found("orch/cmd/e2e/together", "EveryRuleHolds"))
+	require.Equal(t, map[string]scope{"TestEveryRuleHolds": wholeProduct, "TestAdviceWorks": wholeProduct},
+		found("orch/cmd/e2e/together", "EveryRuleHolds|AdviceWorks"))
 }
 
 func TestTimeIsShared(t *testing.T) {
