@@ -14,9 +14,14 @@ import (
 // default network anew at each such start (configureNetworking in moby's daemon/daemon_unix.go). Without that network,
 // Started returns when the host booted.
 func (r *Runtime) Started(ctx context.Context) (time.Time, error) {
-	// A daemon that is shutting down still answers on idle connections, so those are closed first.
-	_ = r.docker().Close()
-	n, err := r.docker().NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
+	// A daemon that is shutting down accepts no connections, but still answers on open ones. The shared client may take
+	// one of those whenever another call frees it, so this call has a client of its own.
+	own, err := r.dial()
+	if err != nil {
+		return time.Time{}, fmt.Errorf("cannot use Docker: %w", err)
+	}
+	defer own.Close()
+	n, err := own.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
 	if isNotFound(err) {
 		return proctree.Booted(), nil
 	}
