@@ -76,12 +76,12 @@ func (a *archiveHosts) awaitHistory() string {
 	return a.ask(now)
 }
 
-// followAdvice runs the first command of pitr in the output of doctor.
-func (a *archiveHosts) followAdvice(problem string) {
+// restoreAsAdvised runs the `pitr restore` that doctor offers for a problem.
+func (a *archiveHosts) restoreAsAdvised(problem string) {
 	a.Helper()
 	a.Doctor(a.Hosts[0]).Finds(problem)
 	out, _ := a.Command(a.Hosts[0], "doctor").CombinedOutput()
-	advice := regexp.MustCompile("`orch\\s(exec\\s[^`]*\\spitr\\s[^`]*)`").FindSubmatch(out)
+	advice := regexp.MustCompile("`orch\\s(exec\\s[^`]*\\spitr\\srestore\\s[^`]*)`").FindSubmatch(out)
 	require.NotNil(a, advice)
 	a.orch(strings.Fields(string(advice[1]))...)
 }
@@ -127,7 +127,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	// The dump is older than the archive.
 	a.orch("volume", "restore", a.data, "--backup", dump, "--yes")
 	sum("1")
-	a.followAdvice("may lack commits")
+	a.restoreAsAdvised("may lack commits")
 	sum("2")
 	a.awaitHistory()
 	doctor.Healed()
