@@ -116,6 +116,9 @@ func (t Trial) retryReplay(row *api.Volume) []*api.AdviceStep {
 		}
 		same = &api.RestoreVolumeRequest{Volume: row.Stack(), At: until}
 	}
+	if t.view.HistoryOf(row.Id) == nil { // as when its stack was removed
+		return t.repeat(Restore(same), "tries again")
+	}
 	// Only the history's node knows how far it reaches, so a refusal here proves nothing.
 	return If(OnceFixed, t.Offer(Restore(same), "tries again")...)
 }

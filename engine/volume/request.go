@@ -156,10 +156,15 @@ func wereTrashedTogether(rows []*api.Volume) bool {
 // checkIdle returns an error if an operation on one of the rows is in progress.
 func checkIdle(rows ...*api.Volume) error {
 	for _, row := range rows {
-		if row.Busy() {
-			return refuse(state.InUse, "the %s of volume %q on node %q is in progress: %s",
-				volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, volumeop.HowToEnd(row))
+		if !row.Busy() {
+			continue
 		}
+		err := refuse(state.InUse, "the %s of volume %q on node %q is in progress: %s",
+			volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, volumeop.HowToEnd(row))
+		if row.Operation.Committed() {
+			return err
+		}
+		return AwaitsOperation.Refuse(row, err)
 	}
 	return nil
 }
