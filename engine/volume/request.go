@@ -161,7 +161,7 @@ func checkIdle(rows ...*api.Volume) error {
 		}
 		err := refuse(state.InUse, "the %s of volume %q on node %q is in progress: %s",
 			volumeop.Of(row.Operation).Noun, row.Id, row.NodeName, volumeop.HowToEnd(row))
-		if row.Operation.Committed() {
+		if row.Operation.Committed() { // AwaitsOperation promises that it can still be cancelled
 			return err
 		}
 		return AwaitsOperation.Refuse(row, err)
