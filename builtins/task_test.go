@@ -6,14 +6,14 @@ import "testing"
 // counted, so that has to stay: another value would replace all tasks after an upgrade.
 func TestWhatIsLeftToTheImage(t *testing.T) {
 	for args, want := range map[string]string{
-		`image = "a"`:                                                                  "SIGTERM",
-		`image = "a", stop_signal = "SIGTERM"`:                                         "TERM",
-		`image = "a", stop_signal = "SIGINT"`:                                          "SIGINT",
-		`command = ["a"]`:                                                              "SIGTERM",
-		`command = ["a"], stop_signal = "SIGTERM"`:                                     "SIGTERM",
-		`image = "a", health = health.none()`:                                          "SIGTERM none",
-		`image = "a", liveness = health.none()`:                                        "SIGTERM",
-		`image = "a", sidecars = [sidecar("s", image = "a")]`:                          "SIGTERM SIGTERM",
+		`image = "a"`:                                         "SIGTERM",
+		`image = "a", stop_signal = "SIGTERM"`:                "TERM",
+		`image = "a", stop_signal = "SIGINT"`:                 "SIGINT",
+		`command = ["a"]`:                                     "SIGTERM",
+		`command = ["a"], stop_signal = "SIGTERM"`:            "SIGTERM",
+		`image = "a", health = health.none()`:                 "SIGTERM none",
+		`image = "a", liveness = health.none()`:               "SIGTERM",
+		`image = "a", sidecars = [sidecar("s", image = "a")]`: "SIGTERM SIGTERM",
 		`image = "a", sidecars = [sidecar("s", image = "a", health = health.none())]`:  "SIGTERM SIGTERM none",
 		`image = "a", sidecars = [sidecar("s", image = "a", stop_signal = "SIGTERM")]`: "SIGTERM TERM",
 	} {

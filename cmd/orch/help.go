@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"orch/cmd/internal/cli"
 )
@@ -46,9 +47,11 @@ playbook or the command line is invalid; 3 (orch plan) there are changes.`
 
 // setHelp makes the help of root list only the common commands, and adds `orch help`.
 func setHelp(root *cobra.Command) {
-	// A command with subcommands can't run alone, though it has a RunE: its help omits that usage line.
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(),
-		"{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
+	root.SetUsageTemplate(strings.NewReplacer(
+		// A command with subcommands can't run alone, though it has a RunE: its help omits that usage line.
+		"{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}",
+		"Flags.FlagUsages", "Flags | flagUsages",
+	).Replace(root.UsageTemplate()))
 	full := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if cmd != root {
@@ -67,6 +70,22 @@ func setHelp(root *cobra.Command) {
 		root.InitDefaultVersionFlag()
 		full(root, nil)
 	}))
+}
+
+func init() { cobra.AddTemplateFunc("flagUsages", flagUsages) }
+
+// flagUsages lists flags for the help, without the [=true|false] that pflag would add to each switch.
+func flagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		copied := *f
+		if f.Value.Type() == "bool" {
+			copied.Value = struct{ pflag.Value }{f.Value} // hides IsBoolFlag, by which pflag knows a switch
+		}
+		shown.AddFlag(&copied)
+	})
+	return shown.FlagUsages()
 }
 
 // helpCommand returns `orch help`. listAll prints `orch help all`.

@@ -83,7 +83,7 @@ func TestParsedPhrasesAreFound(t *testing.T) {
 		`text := f.Problem; _ = strings.HasPrefix(text, "it is down")`:   1,
 		`for _, w := range plan.Warnings { hint.FindStringSubmatch(w) }`: 1,
 		`_, _, _ = strings.Cut(check.Error, "\n")`:                       0,
-		`_ = f.Problem == ""`:                                            0,
+		`_ = f.Problem == ""`: 0,
 	} {
 		tree, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f() {"+code+"}", 0)
 		require.NoError(t, err)

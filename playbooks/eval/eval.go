@@ -36,7 +36,7 @@ type Options struct {
 	CacheDir string                 // for compiled programs; "": no cache
 	Print    func(pos, text string) // receives the text of print(); nil: dropped
 
-	MaxSteps  uint64        // 0: 50 million
+	MaxSteps  uint64        // 0: DefaultMaxSteps
 	MaxTime   time.Duration // 0: 10 s
 	MaxMemory uint64        // bytes of heap, checked every few ms; 0: 512 MiB
 

@@ -62,8 +62,8 @@ func evalText(t testing.TB, text string, params map[string]any) (*Result, error)
 	return Eval(t.Context(), Options{
 		Bundle: bundleOf("x.star", map[string]string{"x.star": text}),
 		Params: params,
-		// Steps decide, however slow the machine: the race detector takes 10 s
-		// for the usual 50 million.
+		// Steps decide, however slow the machine: the race detector takes seconds
+		// for the usual number.
 		MaxSteps: 1_000_000, MaxTime: time.Minute,
 	})
 }

@@ -15,7 +15,9 @@ import (
 
 // Limits of one evaluation.
 const (
-	DefaultMaxSteps  = 50_000_000
+	// Starlark counts ten steps for each turn of a loop and each call, and ten more if it enters a function. That is up
+	// to five times the number of instructions, of which earlier releases allowed 50 million.
+	DefaultMaxSteps  = 250_000_000
 	DefaultMaxTime   = 10 * time.Second
 	DefaultMaxMemory = 512 << 20
 )

@@ -79,7 +79,7 @@ func TestPolicies(t *testing.T) {
 		`s.during("Monday")`:               `x.star:3:21: s.during: hours: "Monday" isn't a range of times`,
 		`s.value(3)`:                       "x.star:3:20: s.value: probe must be a probe",
 		`s.value(probe.compare(p90 = 1))`:  "x.star:3:20: s.value: probe.compare compares the two versions",
-		`len([0 for _ in range(1 << 30)])`: "the policy took more than 5000000 steps",
+		`len([0 for _ in range(1 << 30)])`: "the policy took more than 25000000 steps",
 	} {
 		for _, run := range runners {
 			w := scale.Ask(policyOf(result), awake, loadOf(100, 200, 7), run, measured)

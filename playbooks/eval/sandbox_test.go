@@ -96,6 +96,21 @@ func TestSandboxBoundsTheBundle(t *testing.T) {
 	}
 }
 
+// Release 0.2.0 allowed 50 million instructions, and this playbook has 48 million.
+func TestALongPlaybookOfAnEarlierReleaseStaysWithinTheSteps(t *testing.T) {
+	b := bundleOf("long.star", map[string]string{"long.star": `def nothing():
+    pass
+def repeat():
+    for i in range(6000000):
+        nothing()
+repeat()
+stack("long", services = [service("web", image = "nginx:1")])
+`})
+	if _, _, err := (Sandbox{MaxTime: 5 * time.Minute}).Evaluate(t.Context(), b, ""); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSandboxBoundsSteps(t *testing.T) {
 	b := bundleOf("long.star", map[string]string{"long.star": `def f():
     for i in range(1000000000):
@@ -103,7 +118,7 @@ func TestSandboxBoundsSteps(t *testing.T) {
 f()
 `})
 	_, _, err := Sandbox{MaxTime: 5 * time.Minute}.Evaluate(t.Context(), b, "")
-	if err == nil || !strings.Contains(err.Error(), "more than 50000000 steps") {
+	if err == nil || !strings.Contains(err.Error(), "more than 250000000 steps") {
 		t.Errorf("got %v", err)
 	}
 }

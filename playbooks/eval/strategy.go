@@ -19,7 +19,7 @@ import (
 
 // Limits of one call of a strategy.
 const (
-	MaxStrategySteps = 5_000_000
+	MaxStrategySteps = DefaultMaxSteps / 10
 	MaxStrategyTime  = 2 * time.Second // evaluation of its module included
 )
 

@@ -387,7 +387,7 @@ def f(r):
     for i in range(1000000000):
         pass
 `,
-			"the strategy took more than 5000000 steps",
+			"the strategy took more than 25000000 steps",
 		},
 		"stack":     {"def f(r):\n    stack('s')\n", "x.star:2:5: stack: a strategy can't declare a stack"},
 		"no text":   {"def f(r):\n    r.event('\\xff')\n", "UTF-8"},

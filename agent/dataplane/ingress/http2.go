@@ -47,6 +47,7 @@ func newHTTP2(f *frontend, l net.Listener, t *translator) *http2 {
 		ReadHeaderTimeout:            f.limits.Request,
 		IdleTimeout:                  f.limits.Idle,
 		MaxHeaderBytes:               maxHeader,
+		MaxHeaderValueCount:          maxHeader, // only the size is limited, as with HTTP/1
 		HTTP2:                        &http.HTTP2Config{MaxReadFrameSize: maxFrame},
 		ConnContext:                  withPeer,
 	}

@@ -158,3 +158,23 @@ func TestGRPC(t *testing.T) {
 		})
 	}
 }
+
+// Browsers send each cookie as a field of its own. Only the header's size is limited, as with HTTP/1.
+func TestHTTP2AcceptsManyHeaderFields(t *testing.T) {
+	p, at := start(t), free(t)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok") }))
+	defer s.Close()
+	dialable(t, p, onHTTP(at, to(s.Listener.Addr().String())...))
+	r, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+at, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Cookie", strings.Repeat("a=1; ", http.DefaultMaxHeaderValueCount)+"b=2")
+	answer, err := over2(t).Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := outcome(answer); text != "200 ok" {
+		t.Errorf("the client got %q", text)
+	}
+}

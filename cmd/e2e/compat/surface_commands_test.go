@@ -40,7 +40,7 @@ var (
 func (s subject) help(t *testing.T, groups *cobra.Command, path []string) string {
 	if c, rest, err := groups.Find(path); err == nil && len(rest) == 0 && c != groups && s.root == e2e.Root {
 		c.InitDefaultHelpFlag()
-		return "\n" + c.UsageString()
+		return "\n" + strings.ReplaceAll(c.UsageString(), "[=true|false]", "") // which orch's help leaves out
 	}
 	if len(path) == 0 { // --help lists only the common commands, except in 5521930
 		if all, _ := e2e.Command(t, s.binary, "help", "all").Output(); strings.Contains(string(all), "\nUsage:") {

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"connectrpc.com/connect"
-	"github.com/gdamore/tcell/v2"
+	"github.com/gdamore/tcell/v3"
 
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/load"
@@ -34,8 +34,7 @@ func (t *top) watch(ctx context.Context, wide bool) error {
 	defer work.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	events, samples := make(chan tcell.Event), make(chan topSample)
-	work.Go(func() { screen.ChannelEvents(events, ctx.Done()) })
+	samples := make(chan topSample)
 	work.Go(func() { t.sample(ctx, samples) })
 	v := topView{order: t.order, wide: wide, notice: "Measuring …"}
 	for {
@@ -52,10 +51,9 @@ func (t *top) watch(ctx context.Context, wide bool) error {
 			default:
 				v.notice = "Retrying: " + clients.Explain(s.err)
 			}
-		case e, open := <-events:
-			if !open {
-				return nil // ctx has ended
-			}
+		case <-ctx.Done():
+			return nil
+		case e := <-screen.EventQ():
 			if key, isKey := e.(*tcell.EventKey); isKey && v.press(key) {
 				return nil
 			}
@@ -98,7 +96,7 @@ type topView struct {
 // press handles a key, and reports whether it quits.
 func (v *topView) press(e *tcell.EventKey) (quit bool) {
 	const page = 20
-	switch key, r := e.Key(), e.Rune(); {
+	switch key, text := e.Key(), e.Str(); {
 	case key == tcell.KeyCtrlC:
 		return true
 	case key == tcell.KeyEscape:
@@ -106,21 +104,21 @@ func (v *topView) press(e *tcell.EventKey) (quit bool) {
 		v.typing = false
 	case key == tcell.KeyEnter:
 		v.typing = false
-	case v.typing && (key == tcell.KeyBackspace || key == tcell.KeyBackspace2):
+	case v.typing && key == tcell.KeyBackspace:
 		v.filter = v.filter[:max(0, len(v.filter)-1)]
 	case key != tcell.KeyRune:
 		by := map[tcell.Key]int{tcell.KeyDown: 1, tcell.KeyUp: -1, tcell.KeyPgDn: page, tcell.KeyPgUp: -page}
 		v.scrolled = max(0, v.scrolled+by[key])
 	case v.typing:
-		v.filter = append(v.filter, r)
-	case r == '/':
+		v.filter = append(v.filter, []rune(text)...)
+	case text == "/":
 		v.clearFilter()
 		v.typing = true
 	default:
-		if i := slices.IndexFunc(topOrders, func(o string) bool { return rune(o[0]) == r }); i >= 0 {
+		if i := slices.IndexFunc(topOrders, func(o string) bool { return o[:1] == text }); i >= 0 {
 			v.order = topOrders[i]
 		}
-		return r == 'q'
+		return text == "q"
 	}
 	return false
 }
