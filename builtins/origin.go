@@ -102,10 +102,10 @@ func positionOf(place string) (pos syntax.Position, ok bool) {
 
 // cutLastNumber splits "text:number" at its last colon.
 func cutLastNumber(s string) (text string, number int, ok bool) {
-	i := strings.LastIndexByte(s, ':')
-	if i < 0 {
+	text, digits, found := strings.CutLast(s, ":")
+	if !found {
 		return s, 0, false
 	}
-	number, err := strconv.Atoi(s[i+1:])
-	return s[:i], number, err == nil
+	number, err := strconv.Atoi(digits)
+	return text, number, err == nil
 }

@@ -67,8 +67,8 @@ func AutoscaleConflict(a *api.AutoscaleSpec) (param, why string) {
 
 // isFunctionID reports whether a text has the form FILE:FUNCTION.
 func isFunctionID(id string) bool {
-	colon := strings.LastIndexByte(id, ':')
-	return colon > 0 && colon < len(id)-1
+	file, function, _ := strings.CutLast(id, ":")
+	return file != "" && function != ""
 }
 
 func isJSONObject(text string) bool {

@@ -25,12 +25,9 @@ import (
 
 // RolloutNumber returns the number in a rollout's id, such as 2 for "shop/web~2", or 0 if it has none.
 func RolloutNumber(id string) int {
-	tilde := strings.LastIndexByte(id, '~')
-	if tilde < 0 {
-		return 0
-	}
+	_, digits, _ := strings.CutLast(id, "~")
 	number := 0
-	for _, c := range id[tilde+1:] {
+	for _, c := range digits {
 		if c >= '0' && c <= '9' {
 			number = number*10 + int(c-'0')
 		}

@@ -119,8 +119,8 @@ func (l *Location) parseSFTP() error {
 	} else {
 		var login string
 		login, dir, _ = strings.Cut(strings.TrimPrefix(l.URL, "sftp:"), ":")
-		if at := strings.LastIndex(login, "@"); at >= 0 {
-			l.User, l.Host = login[:at], login[at+1:]
+		if user, host, found := strings.CutLast(login, "@"); found {
+			l.User, l.Host = user, host
 		}
 	}
 	switch {

@@ -141,15 +141,15 @@ func (im *importer) relativeSource(v any) string {
 
 // binding returns the host's port for an address of Traefik, or says why it isn't open on all of the host's addresses.
 func (im *importer) binding(s *service, address string) (port, hidden string) {
-	i := strings.LastIndex(address, ":")
-	n, err := strconv.Atoi(address[i+1:])
+	host, ownPort, _ := strings.CutLast(address, ":")
+	n, err := strconv.Atoi(ownPort)
 	switch {
-	case i < 0 || err != nil:
+	case err != nil:
 		return "", fmt.Sprintf("has the address %q, which orch can't read", address)
-	case !isAnyAddress(address[:i]):
-		return "", "listens only on " + address[:i]
+	case !isAnyAddress(host):
+		return "", "listens only on " + host
 	case im.valueOrSource(scalar(s.keys["network_mode"])) == "host":
-		return address[i+1:], ""
+		return ownPort, ""
 	}
 	hidden = "isn't published"
 	for _, v := range listOf(s.keys["ports"]) {

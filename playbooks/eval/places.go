@@ -64,12 +64,12 @@ func cutPlace(s string) (file string, line, col int) {
 
 // cutNumber removes ":NUMBER" from the end of s. If there is none, it returns s and 0.
 func cutNumber(s string) (rest string, n int) {
-	colon := strings.LastIndexByte(s, ':')
-	n, err := strconv.Atoi(s[colon+1:])
-	if colon < 0 || err != nil {
+	rest, digits, _ := strings.CutLast(s, ":")
+	n, err := strconv.Atoi(digits)
+	if err != nil {
 		return s, 0
 	}
-	return s[:colon], n
+	return rest, n
 }
 
 // diagnostics replaces the playbook's places in diagnostics. The lines of the playbook aren't shown then.

@@ -32,11 +32,11 @@ func joinID(pkg, file string) string {
 
 // cutStrategy splits "MODULE-ID:FUNCTION".
 func cutStrategy(s string) (id, function string, ok bool) {
-	i := strings.LastIndexByte(s, ':')
-	if i <= 0 || i == len(s)-1 {
+	id, function, _ = strings.CutLast(s, ":")
+	if id == "" || function == "" {
 		return "", "", false
 	}
-	return s[:i], s[i+1:], true
+	return id, function, true
 }
 
 // resolveLoad returns the id of the module that load(ref) refers to in module from.

@@ -22,8 +22,8 @@ type Destination struct {
 // in brackets.
 func ParseDestination(text string) (d Destination, err error) {
 	rest := strings.TrimPrefix(text, "ssh://")
-	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
-		d.User, rest = rest[:i], rest[i+1:]
+	if user, host, found := strings.CutLast(rest, "@"); found {
+		d.User, rest = user, host
 		if d.User == "" {
 			return d, fmt.Errorf("%q has no user before the @", text)
 		}
