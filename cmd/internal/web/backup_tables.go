@@ -34,7 +34,7 @@ func backupsTable(cs *clusterState, listed *api.ListBackupsResponse, q url.Value
 	if len(all) == 0 {
 		return nil
 	}
-	t := table{card: card{Title: "Backups"}, Columns: []string{"Taken", "ID", "Size", "From", "Verification", ""}}
+	t := table{Title: "Backups", Columns: []string{"Taken", "ID", "Size", "From", "Verification", ""}}
 	return pagedTable(t, "backups", all, q, func(b *api.Backup) row {
 		var buttons []offered
 		if b.Subject != api.ClusterSubject {

@@ -130,7 +130,7 @@ func backupTargetsTable(r *api.ListBackupTargetsResponse, q url.Values) *tree.El
 	if len(r.GetTargets()) == 0 {
 		return nil
 	}
-	t := table{card: card{Title: "Targets"}, Columns: []string{"Name", "Location", "Cluster's state", "Added"}}
+	t := table{Title: "Targets", Columns: []string{"Name", "Location", "Cluster's state", "Added"}}
 	return pagedTable(t, "targets", r.Targets, q, func(b *api.BackupTarget) row {
 		location := cell{Text: b.Url, IsCode: true}
 		if _, err := restic.ParseURL(b.Url); err != nil { // it refuses those with credentials

@@ -22,7 +22,7 @@ func versionSummaries(r *api.GetHistoryResponse, h *api.ServiceHistory) *tree.El
 		return nil // the service has only had requests that found no task
 	}
 	t := table{
-		card:    card{Title: "Versions", Class: "history-versions"},
+		Title: "Versions", Class: "history-versions",
 		Columns: []string{"Version", "First seen", "Memory per task", "CPU per task", "Requests", "Latency (p95)"},
 	}
 	if len(h.Versions) > shownVersions {

@@ -19,7 +19,7 @@ const standingsEvery = 5 * time.Second
 // standingsTable returns the table that says whether the images that services run are up to date.
 func standingsTable(cs *clusterState, all []*api.ImageStanding, q url.Values) *tree.Element {
 	t := table{
-		card:    card{Title: "In use"},
+		Title:   "In use",
 		Columns: []string{"Image", "Used by", "Created", "State"},
 		Empty:   empty{Title: "No images in use", Text: "No service runs in a container."},
 	}

@@ -72,7 +72,7 @@ func builtImagesTable(
 	cs *clusterState, r *api.ListImagesResponse, users map[string][]link, q url.Values,
 ) *tree.Element {
 	t := table{
-		card:    card{Title: "Built and stored in the cluster"},
+		Title:   "Built and stored in the cluster",
 		Columns: []string{"Image", "Engines", "Used by", "Size", "Nodes", "Pushed"},
 		Empty: empty{
 			Title: "No built images", Code: `service("web", image = build("."))`,
@@ -118,7 +118,7 @@ func pulledImagesTable(cs *clusterState, all []*api.NodeImage, users map[string]
 		byKey[image.Key] = append(byKey[image.Key], image)
 	}
 	t := table{
-		card: card{Title: "Pulled from registries"}, Columns: []string{"Image", "Used by", "Size", "Nodes"},
+		Title: "Pulled from registries", Columns: []string{"Image", "Used by", "Size", "Nodes"},
 		Empty: empty{Title: "No pulled images", Text: "Only those that orch itself has pulled are listed."},
 	}
 	return pagedTable(t, "pulled", slices.Sorted(maps.Keys(byKey)), q, func(key string) row {

@@ -153,7 +153,7 @@ func (s *clusterState) nodeTasks(tasks []*api.Task, showAll bool, address string
 		rows = append(rows, row{t.Id, []cell{{Text: t.Id, Address: pathOf("task", t.Id)}, state, cpu, memory}})
 	}
 	return table{
-		card:    card{Title: "Tasks", More: more, Class: "span-8 node-tasks"},
+		Title: "Tasks", More: more, Class: "span-8 node-tasks",
 		Columns: []string{"Task", "State", "CPU now", "Memory"}, Empty: empty{Title: "No tasks run here"},
 	}.element("tasks", rows)
 }
@@ -161,7 +161,7 @@ func (s *clusterState) nodeTasks(tasks []*api.Task, showAll bool, address string
 func nodeVolumeTable(v *listedVolumes, showAll bool, address string) *tree.Element {
 	shown, more := firstOf(v.response.GetVolumes(), shownOnNode, showAll, address)
 	t := table{
-		card: card{Title: "Volumes", More: more, Class: "span-4"}, Columns: []string{"Volume", "State", "Used by"},
+		Title: "Volumes", More: more, Class: "span-4", Columns: []string{"Volume", "State", "Used by"},
 		Empty: empty{Title: "No volumes are stored here"},
 	}
 	if v.err != nil {

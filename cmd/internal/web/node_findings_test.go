@@ -15,7 +15,7 @@ func TestNodeShowsItsFindings(t *testing.T) {
 	about := func(node string, code problem.Code, text string) problem.Finding {
 		return problem.Finding{
 			Code: code, Severity: problem.Note, Subject: problem.Subject{Kind: problem.KindNode, ID: node},
-			About: "node " + node, Problem: text, Fix: problem.Fix{Advice: "run `orch top`"},
+			About: "node " + node, Problem: text, Advice: "run `orch top`",
 		}
 	}
 	filling := about("n1", problem.CodeDiskFilling, "its disk is filling "+evil)

@@ -55,7 +55,7 @@ func (s *session) nodes(q url.Values) content {
 		if more.Address != "" {
 			h.Buttons = linkButton(more.Text, more.Address)
 		}
-		list := table{card: card{Class: "node-list"}, Columns: columns, Empty: empty{Title: "No nodes are known"}}
+		list := table{Class: "node-list", Columns: columns, Empty: empty{Title: "No nodes are known"}}
 		return pageOf(element("node-head", "heading", h), list.element("nodes", rows)), nil
 	}
 }

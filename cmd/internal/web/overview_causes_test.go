@@ -17,7 +17,7 @@ func onNodes(code problem.Code, text, advice string, names ...string) (all []pro
 	for _, name := range names {
 		all = append(all, problem.Finding{
 			Code: code, Subject: problem.Subject{Kind: problem.KindNode, ID: name}, About: "node " + name,
-			Problem: text, Fix: problem.Fix{Advice: advice},
+			Problem: text, Advice: advice,
 		})
 	}
 	return all

@@ -83,7 +83,7 @@ func TestOverviewAttention(t *testing.T) {
 			all = append(all, problem.Finding{
 				About: "backup of " + id, Problem: "it is late",
 				Subject: problem.Subject{Kind: problem.KindBackup, ID: id},
-				Fix:     problem.Fix{Advice: "run `orch backup run`", Remedy: problem.RemedyRunBackup},
+				Advice:  "run `orch backup run`", Remedy: problem.RemedyRunBackup,
 			})
 		}
 		return all
@@ -172,9 +172,9 @@ func TestOverviewShowsAFailedServiceOnce(t *testing.T) {
 	_, cs := overviewState(t, newFake(1))
 	web := problem.Subject{Kind: problem.KindService, ID: "shop/web"}
 	all := cs.problems([]problem.Finding{{
-		Problem: "it has no database", Subject: web, Fix: problem.Fix{See: web}, Consequences: []problem.Finding{{
+		Problem: "it has no database", Subject: web, See: web, Consequences: []problem.Finding{{
 			Code: problem.CodeReleaseFailed, Subject: problem.Subject{Kind: problem.KindStack, ID: "shop"},
-			Problem: "a probe failed", Fix: problem.Fix{Remedy: problem.RemedyRollBackStack},
+			Problem: "a probe failed", Remedy: problem.RemedyRollBackStack,
 		}},
 	}})
 	require.Len(t, all, 1)
@@ -279,7 +279,7 @@ func (c *adminCluster) TestWebhook(
 func TestRemedies(t *testing.T) {
 	c := newAdminCluster()
 	apply := func(remedy problem.Remedy, subject problem.Subject) (string, error) {
-		b := remedyButton(problem.Finding{Fix: problem.Fix{Remedy: remedy}, Subject: subject})
+		b := remedyButton(problem.Finding{Remedy: remedy, Subject: subject})
 		form := url.Values{}
 		for name, value := range b.Fields {
 			form.Set(name, value)

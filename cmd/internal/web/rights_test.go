@@ -119,7 +119,7 @@ func TestRemediesAreOfferedToThoseWhoMayApplyThem(t *testing.T) {
 		problem.RemedyRebalance: "|| rebalance",
 	} {
 		cs := &clusterState{}
-		f := problem.Finding{Fix: problem.Fix{Remedy: remedy}, Subject: problem.Subject{ID: "shop/data", Stack: "shop"}}
+		f := problem.Finding{Remedy: remedy, Subject: problem.Subject{ID: "shop/data", Stack: "shop"}}
 		if remedy == problem.RemedyRollBackStack {
 			f.Subject.ID = "shop"
 		}

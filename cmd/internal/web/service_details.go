@@ -45,15 +45,15 @@ func serviceConfiguration(details serviceDetails) []*tree.Element {
 	}
 	return []*tree.Element{
 		table{
-			card: card{Title: "Ports" + which, Class: "service-config span-4"}, Columns: []string{"Port", "Published"},
+			Title: "Ports" + which, Class: "service-config span-4", Columns: []string{"Port", "Published"},
 			Empty: empty{Title: "It declares no ports"},
 		}.element("ports", portRows(svc.GetSpec().GetPorts())),
 		table{
-			card: card{Title: "Mounts" + which, Class: "service-config span-8"}, Columns: []string{"Path", "Source"},
+			Title: "Mounts" + which, Class: "service-config span-8", Columns: []string{"Path", "Source"},
 			Empty: empty{Title: "Nothing is mounted"},
 		}.element("mounts", mountRows(svc.GetStack(), svc.GetSpec().GetTask())),
 		element("environment", "service-fold", "Environment"+which, table{
-			card: card{Class: "service-config"}, Columns: []string{"Variable", "Value"},
+			Class: "service-config", Columns: []string{"Variable", "Value"},
 			Empty: empty{Title: "The playbook sets no variables"},
 		}.element("variables", environmentRows(svc.GetSpec().GetTask(), ""))),
 	}

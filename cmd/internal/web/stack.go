@@ -119,7 +119,7 @@ func stackServices(st *api.StackStatus, imageNotes map[string]string) *tree.Elem
 		}
 	}
 	return table{
-		card: card{Title: "Services", Class: "stack-services"}, Columns: []string{"Service", "State", "Ready", "Image"},
+		Title: "Services", Class: "stack-services", Columns: []string{"Service", "State", "Ready", "Image"},
 		Empty: empty{Title: "This stack has no services"},
 	}.element("services", append(rows, jobs...))
 }
@@ -181,7 +181,7 @@ func stackVolumes(stack string, listed listedVolumes) *tree.Element {
 		rows = append(rows, row{fmt.Sprint(i), []cell{name, state}})
 	}
 	return table{
-		card: card{Title: "Volumes", Class: "stack-volumes"}, Columns: []string{"Volume", "State"},
+		Title: "Volumes", Class: "stack-volumes", Columns: []string{"Volume", "State"},
 		Empty: empty{Title: "No task has used a volume yet"},
 	}.element("volumes", rows)
 }

@@ -89,7 +89,7 @@ func (v *volumeView) copies(
 	if len(l.copies) < 2 {
 		return items
 	}
-	t := table{card: card{Title: "Copies"}, Columns: []string{"Node", "State", "Size", "Used by", "Stored as", ""}}
+	t := table{Title: "Copies", Columns: []string{"Node", "State", "Size", "Used by", "Stored as", ""}}
 	return append(items, pagedTable(t, "copies", l.copies, v.query, func(c *api.VolumeStatus) row {
 		return row{copyID(c), []cell{
 			{Links: nodeLinks(cs, c.Node)}, v.stateCell(ctx, cs, l, c), {Text: sizes.text(c)},

@@ -25,7 +25,7 @@ func volumeTrashTable(cs *clusterState, all []*api.VolumeStatus, sizes volumeSiz
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b *api.VolumeStatus) int {
 		return b.Row.GetTrash().GetAt().AsTime().Compare(a.Row.GetTrash().GetAt().AsTime())
 	})
-	t := table{card: card{Title: "Trash"}, Columns: []string{"Volume", "Node", "Size", "Reason", "Kept until", ""}}
+	t := table{Title: "Trash", Columns: []string{"Volume", "Node", "Size", "Reason", "Kept until", ""}}
 	return pagedTable(t, "trash", all, q, func(v *api.VolumeStatus) row {
 		trash, generation := v.Row.GetTrash(), fmt.Sprint(v.Row.GetGeneration())
 		until, why := render.TrashState(v.Row)

@@ -119,7 +119,7 @@ func (s *session) loss(ctx context.Context, node string) (*tree.Element, error) 
 			r.Takes.AsDuration().Round(100*time.Millisecond)))
 	}
 	return group("result", "column", verdict.element("verdict"), riskTable(r.Risk), table{
-		card: card{Title: "Without " + node}, Columns: []string{"Task", "New node"},
+		Title: "Without " + node, Columns: []string{"Task", "New node"},
 		Empty: empty{Title: "No task would move"},
 	}.element("moves", rows)), nil
 }
@@ -144,7 +144,7 @@ func riskTable(r *api.NodeRisk) *tree.Element {
 		add(v.Id, cell{State: result, Note: v.Protection})
 	}
 	return table{
-		card: card{Title: "What depends on " + r.Node}, Columns: []string{"Site or volume", "Without the node"},
+		Title: "What depends on " + r.Node, Columns: []string{"Site or volume", "Without the node"},
 	}.element("risks", rows)
 }
 
