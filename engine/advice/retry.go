@@ -117,7 +117,7 @@ func (t Trial) retryReplay(row *api.Volume) []*api.AdviceStep {
 		same = &api.RestoreVolumeRequest{Volume: row.Stack(), At: until}
 	}
 	if t.view.HistoryOf(row.Id) == nil { // as when its stack was removed
-		return t.repeat(Restore(same), "tries again")
+		return t.repeat(Restore(same), "uses the backups, as the stack has no history any more")
 	}
 	// Only the history's node knows how far it reaches, so a refusal here proves nothing.
 	return If(OnceFixed, t.Offer(Restore(same), "tries again")...)

@@ -68,3 +68,20 @@ func TestARetryRepeatsTheFailedRequest(t *testing.T) {
 		require.NoError(t, c.fault)
 	}
 }
+
+func TestAFailedReplayIsOnlyRepeatedWhileItHasAHistory(t *testing.T) {
+	for change, advice := range map[string]string{
+		"orch stack rm shop":    `resolve this first: stack "shop" isn't deployed`,
+		"deploy shop db backup": "uses the backups, as the stack has no history any more",
+	} {
+		c := play(t, func(c *cluster) {
+			report := c.doctorAfter("deploy shop db backup history", "orch stack stop shop", "wait 1m",
+				"orch volume restore shop --at 1s --detach", "wait 30s")
+			assert.Contains(t, report, "tries again")
+			report = c.doctorAfter(change, "wait 30s")
+			assert.NotContains(t, report, "tries again")
+			assert.Contains(t, report, advice)
+		})
+		require.NoError(t, c.fault)
+	}
+}
