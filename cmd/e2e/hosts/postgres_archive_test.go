@@ -234,6 +234,7 @@ func TestPostgresArchiveTrials(t *testing.T) {
 			require.Equal(t, last.rows, a.ask(fmt.Sprintf(rowsUntil, "'"+last.time+"'")))
 			for i := 0; i < len(trials); i += 5 {
 				untilNow := fmt.Sprintf(rowsUntil, "'"+a.ask("SELECT clock_timestamp()")+"'")
+				a.awaitCommits() // a commit has its time before a standby confirms it, and is only visible afterward
 				current := a.ask(untilNow)
 				a.orch(pitr("restore", trials[i].time, "--yes")...)
 				require.Equal(t, trials[i].rows, a.ask(untilNow))
