@@ -2,7 +2,7 @@ module orch
 
 go 1.27.0
 
-// Each module has its latest release, unless a comment says what that would break.
+// Each direct dependency has its latest release, unless a comment says what that would break.
 require (
 	connectrpc.com/connect v1.21.1 // v2 would change the Go types of engine/api
 	filippo.io/age v1.4.0

@@ -15,8 +15,8 @@ import (
 
 // Limits of one evaluation.
 const (
-	// Starlark counts ten steps for each turn of a loop and each call, and ten more if it enters a function. That is up
-	// to five times the number of instructions, of which earlier releases allowed 50 million.
+	// Starlark counts ten steps for each turn of a loop and each call, and ten more if it enters a function. Earlier
+	// releases allowed 50 million instructions, and code that does little but call takes four or five steps for each.
 	DefaultMaxSteps  = 250_000_000
 	DefaultMaxTime   = 10 * time.Second
 	DefaultMaxMemory = 512 << 20
