@@ -3,7 +3,6 @@ package control
 import (
 	"cmp"
 
-	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/schedule"
 	"orch/engine/state"
@@ -13,9 +12,6 @@ import (
 // example, db has its volume on node a, and sleeps while a is drained. A running task would have stayed with the
 // volume, so db may wake there, although a takes no new tasks.
 func (p *planner) nodeKeptDuringSleep(r schedule.Request) string {
-	if r.Service.Spec.Mode == api.ModeGlobal {
-		return ""
-	}
 	id := r.Service.Id
 	sleep, _ := state.LastSleep(r.Service) // the change with which it last fell asleep, or nil
 	// This only applies to the one slot with which a service wakes. An operation on volumes places its standby itself.

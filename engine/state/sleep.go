@@ -29,6 +29,10 @@ func (w *writer) noteSleepNode(svc *api.Service, c *api.ScaleChange) {
 
 // LastSleep returns the change with which a service last fell asleep, and the one that then woke it. Either may be nil.
 func LastSleep(svc *api.Service) (sleep, wake *api.ScaleChange) {
+	// A service that has become global or a job still has its changes, for a rollback. But it has no slot to wake with.
+	if svc.GetSpec().GetMode() != api.ModeReplicated {
+		return nil, nil
+	}
 	for _, c := range slices.Backward(svc.GetScale().GetChanges()) {
 		if isSleep(c) {
 			return c, wake

@@ -76,6 +76,10 @@ func (s service) hasCrashedSinceScaling() bool {
 }
 
 func (s service) hasJustWoken() bool {
+	// A release that removes autoscale leaves the changes in place for a rollback, but no node holds the requests.
+	if s.row.Spec.GetAutoscale() == nil {
+		return false
+	}
 	return slices.ContainsFunc(s.row.Scale.GetChanges(), func(c *api.ScaleChange) bool {
 		return c.Kind == api.ScaleWake && s.now.Sub(c.At.AsTime()) < status.RiseTimeout
 	})

@@ -231,3 +231,31 @@ func TestAServiceThatHasServedIsNotStartingForTheFirstTime(t *testing.T) {
 	s.then(nil)
 	require.Equal(t, "down: down task_unready, blocked task_unready", inBrief(verdict.OfStack(s.status())))
 }
+
+// Without autoscale, no node holds a service's requests, however recently it has woken.
+func TestAServiceWithoutAutoscaleIsNotCalledAsleep(t *testing.T) {
+	for name, change := range map[string]func(*api.ServiceSpec){
+		"a fixed count": func(*api.ServiceSpec) {},
+		"global":        func(web *api.ServiceSpec) { web.Mode, web.Replicas = api.ModeGlobal, 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.web.Replicas = 1
+			s.web.Autoscale = simtest.Autoscale(0, 1)
+			s.deploy()
+			s.then(simtest.SetScale(s.World, "shop/web", api.ScaleSleep, 0))
+			s.then(simtest.SetScale(s.World, "shop/web", api.ScaleWake, 0))
+
+			s.web.Autoscale = nil
+			s.web.Update = &api.RolloutPolicy{Order: api.OrderStopFirst}
+			s.web.Task.Image = "web:2"
+			s.web.Task.Resources = &api.Resources{Memory: 1 << 50}
+			change(s.web)
+			_, err := s.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{s.db, s.web}}, "run")
+			require.NoError(t, err)
+			require.NoError(t, s.Advance(10*time.Second))
+			web := s.status().Services[1]
+			require.Equal(t, api.HealthDown, web.Health.State, s.Show())
+		})
+	}
+}

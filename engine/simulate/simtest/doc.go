@@ -135,7 +135,7 @@
 //	    autoscale_keeps_its_count autoscale_in_a_release autoscale_hides_nothing TestCountsAreCarriedOut
 //	a sleeping service wakes for requests, releases, jobs and backups, and keeps its data:
 //	    sleep_and_wake sleep_dependencies sleep_release sleep_release_with_data sleep_backups sleep_volume
-//	    sleep_keeps_its_slot
+//	    sleep_keeps_its_slot sleep_then_another_mode
 //	it keeps its node like a running one, and what would keep it from waking is known:
 //	    sleep_drain sleep_drain_crash sleep_obstacles
 //	restart conditions, delays, attempts, window; a new version starts from zero:
