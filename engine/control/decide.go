@@ -37,15 +37,11 @@ func (p *planner) review(pl placement, r schedule.Request, d schedule.Decision) 
 	if d.Node == "" {
 		return verdict{wait: d.Reason}
 	}
-	// Apply gives a task its addresses when it creates it. If a network is full, it stores the task without addresses
-	// and without a node. So only such a stored task is checked here, and a new one needn't be.
-	if pl.isStored && r.Networked && len(pl.task.Addresses) == 0 {
-		if why := p.whyNoAddress(r.Task); why != nil {
-			v := verdict{wait: why}
-			if r.Predecessor.Room == schedule.RoomAsLastResort {
-				v.hold = why // its predecessor stops first, which frees an address
-			}
-			return v
+	// A task without an address only gets here if its predecessor can stop first to free one (see enqueueTask). If the
+	// task is new, Apply stores it without a node, and the next pass holds it.
+	if pl.isStored {
+		if why := p.whyAwaitAddress(r); why != nil {
+			return verdict{wait: why, hold: why}
 		}
 	}
 	return p.claimData(pl, d.Node, d.WhyStopFirst)
@@ -123,6 +119,14 @@ func (p *planner) newWait(t *api.Task, reason *api.Phrase) *api.Wait {
 		w.Since = t.Wait.Since
 	}
 	return w
+}
+
+// whyAwaitAddress returns which full network keeps a request's task from getting its addresses, or nil.
+func (p *planner) whyAwaitAddress(r schedule.Request) *api.Phrase {
+	if !r.Networked || len(r.Task.Addresses) > 0 {
+		return nil
+	}
+	return p.whyNoAddress(r.Task)
 }
 
 // whyNoAddress returns which network has no address left for a task, or nil.

@@ -100,6 +100,13 @@ func (p *planner) enqueueTask(queue *requestQueue, pl servicePlan, t *api.Task) 
 		p.replanForFormerNode(pl.svc, end)
 		return
 	}
+	// A task without an address can't start, so it must not take room from others or choose the node of its group. But
+	// its predecessor may stop first to free an address, which is only worth it if the scheduler finds a node.
+	mayFreeAddress := r.Predecessor.Room == schedule.RoomAsLastResort
+	if why := p.whyAwaitAddress(r); why != nil && !mayFreeAddress {
+		p.applyVerdict(pending, verdict{wait: why})
+		return
+	}
 	queue.add(r, pending)
 }
 
