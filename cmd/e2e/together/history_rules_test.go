@@ -128,8 +128,10 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 	if isEarlierCopy && len(had) == 0 {
 		return // it has been purged, so there is nothing to compare with
 	}
-	// The volume has had no data since it was abandoned. As with a backup, its earlier data is better than none.
-	fillsEmptyVolume := op.Kind == api.OperationRecover && len(had) == 0
+	// The volume has had no data since it was abandoned, or it started empty and the plan gives up all of its writes.
+	// As with a backup, its earlier data is better than none.
+	startedEmptyLater := source.row.Origin == nil && len(had) > 0 && !had[0].At.Before(promised)
+	fillsEmptyVolume := op.Kind == api.OperationRecover && (len(had) == 0 || startedEmptyLater)
 	for _, w := range had {
 		if w.By != simulate.ByReplay && w.At.Before(promised) && !slices.Contains(has, w) {
 			c.failf("a replay loses more than its plan says: %s lacks a write of %s from %s", row.Id, w.By, w.At)

@@ -79,8 +79,9 @@ func (c *cluster) checkStart(id string, v verdict.Verdict) error {
 	}
 	last := c.lastHealthy[id]
 	hasServed := last.health.GetState() == api.HealthOK && last.health.Serving > 0
-	if v.HasFault() && !hasServed {
-		return nil // the fault may have outlasted a time in which no task was wanted
+	mayOutlastAStop := v.HasFault() || v.Health.Cause.GetCode() == api.CauseOperation
+	if mayOutlastAStop && !hasServed {
+		return nil // the cause may have begun at a time when no task was wanted, and nothing has served since
 	}
 	if v.Health.Since != nil && v.Health.Since.AsTime().Before(last.at) {
 		return fmt.Errorf("an outage starts too early: %s was healthy at %s, and has %v", id, last.at, v)
