@@ -11,9 +11,12 @@ type comparison struct {
 	hasTimes bool     // false if older proxies have only reported sums
 }
 
-// hasOldFailedAsOften reports whether the old version has failed at least half as often as the new one.
-func (c comparison) hasOldFailedAsOften(current Tally) bool {
-	return 2*byFailures.alikeShare(c.old.Sum()) >= share(current.Failures(), current.Decided())
+// hasOldFailedAsOften reports whether the old version has failed at least half as often as the new one, either in
+// all of its requests or in the ones that are compared.
+func (c comparison) hasOldFailedAsOften(current, old Tally) bool {
+	overall := byFailures.alikeShare(c.old.Sum())
+	compared := byFailures.alikeShare(old) // an outage that has just begun hardly shows in the overall share
+	return 2*max(overall, compared) >= share(current.Failures(), current.Decided())
 }
 
 // evidenceOfWorse returns the evidence that the new version has fared worse than the old one.

@@ -86,7 +86,7 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 		verdict.Tasks = newVersion.Since(span.Later(q.Since, q.RecordSince)).BrokenTasks()
 	}
 	// A task may fail because of its node, and then an old task there has done the same.
-	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New)
+	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New, verdict.Old)
 	hangs := verdict.New.Stalls() >= Telling && c.evidenceOfHangAmongPolls(verdict.New, verdict.Old) >= conclusive
 	isWorse := hasNewBrokenTask || hangs || c.evidenceOfWorse(verdict.New, verdict.Old) >= conclusive
 	if latest := c.current.last(Telling); !isWorse && q.Method.UsesBaseline() && c.isCollapse(latest) {

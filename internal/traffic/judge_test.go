@@ -81,6 +81,14 @@ func TestJudgeNamesABrokenTask(t *testing.T) {
 	require.Empty(t, Judge(q, current, nil).Tasks, "all tasks have begun to fail")
 }
 
+// While half of all requests fail, one of the tasks may well fail ten in a row.
+func TestAnUnluckyTaskIsNotBlamedForAnOutageOfBothVersions(t *testing.T) {
+	current := Version{"1": sketched("|x..x..x..x"), "2": sketched("|xxxxxxxxxx"), "3": sketched("|.x..x..x..")}
+	old := Version{"4": sketched("OOOOOOOO|x.x.x.x.x."), "5": sketched("OOOOOOOO|.x.x.x.x.x")}
+	require.Equal(t, api.FindingBothFailing, Judge(Question{Method: Recheck, Since: switchedAt}, current, old).Finding)
+	require.False(t, Judge(Question{Method: SideBySide, Since: switchedAt}, current, old).IsBad())
+}
+
 func TestSilentNodeExcusesOnlyUnansweredRequests(t *testing.T) {
 	v := Version{"1": sketched("hax.| h")}
 	v.ExcuseUnreachable("1", switchedAt)
