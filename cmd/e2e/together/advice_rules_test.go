@@ -46,7 +46,8 @@ func (c *cluster) followOutput(source, command string) {
 		c.failf("a refusal advises what it has refused: %s", command)
 		return
 	}
-	printsProgress := result == hasSucceeded && !strings.HasPrefix(source, "orch node ")
+	endsWithItsAdvice := strings.HasPrefix(source, "orch node ") && !strings.Contains(source, "--wait")
+	printsProgress := result == hasSucceeded && !endsWithItsAdvice
 	if printsProgress || result == wasInterrupted {
 		// The advice that a command prints on its way may be outdated by its end. Only the last line still holds.
 		output = output[strings.LastIndex(strings.TrimSpace(output), "\n")+1:]
