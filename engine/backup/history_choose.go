@@ -121,6 +121,10 @@ func (h *history) toEstimatedEnd(r *api.RestoreVolumeRequest) replayChoice {
 	if h.db.row.GetLeftAt() != nil {
 		return useDump("%s has recorded another volume since", h.id)
 	}
+	// A release may have just given the database this volume. Without a row or a dump, no time is known to start from.
+	if h.db.row == nil && h.db.newest() == nil {
+		return useDump("%s isn't known to have recorded it", h.id)
+	}
 	end := h.estimatedEnd()
 	earlier := h.replayThatFoundEnd()
 	if earlier != nil {
