@@ -37,11 +37,15 @@ func (p *planner) review(pl placement, r schedule.Request, d schedule.Decision) 
 	if d.Node == "" {
 		return verdict{wait: d.Reason}
 	}
-	// A task without an address only gets here if its predecessor can stop first to free one (see enqueueTask). If the
-	// task is new, Apply stores it without a node, and the next pass holds it.
+	// Apply gives a task its addresses when it creates it. If a network is full, it stores the task without addresses
+	// and without a node. So only such a stored task is checked here, and a new one needn't be.
 	if pl.isStored {
 		if why := p.whyAwaitAddress(r); why != nil {
-			return verdict{wait: why, hold: why}
+			v := verdict{wait: why}
+			if r.Predecessor.Room == schedule.RoomAsLastResort {
+				v.hold = why // its predecessor stops first, which frees an address
+			}
+			return v
 		}
 	}
 	return p.claimData(pl, d.Node, d.WhyStopFirst)
@@ -119,6 +123,16 @@ func (p *planner) newWait(t *api.Task, reason *api.Phrase) *api.Wait {
 		w.Since = t.Wait.Since
 	}
 	return w
+}
+
+// stillAwaitsAddress reports whether a request's task has been waiting for an address, and can only go on doing so.
+func (p *planner) stillAwaitsAddress(r schedule.Request) bool {
+	if r.Predecessor.Room == schedule.RoomAsLastResort {
+		return false // its predecessor can stop first to free one, which is only worth it if the scheduler finds a node
+	}
+	// A task that waits for another reason keeps that until a node fits, as nothing wakes it when its network fills up.
+	why := p.whyAwaitAddress(r)
+	return why != nil && phrase.Same(phrase.ReasonOf(r.Task.Wait), why)
 }
 
 // whyAwaitAddress returns which full network keeps a request's task from getting its addresses, or nil.

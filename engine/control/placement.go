@@ -100,11 +100,9 @@ func (p *planner) enqueueTask(queue *requestQueue, pl servicePlan, t *api.Task) 
 		p.replanForFormerNode(pl.svc, end)
 		return
 	}
-	// A task without an address can't start, so it must not take room from others or choose the node of its group. But
-	// its predecessor may stop first to free an address, which is only worth it if the scheduler finds a node.
-	mayFreeAddress := r.Predecessor.Room == schedule.RoomAsLastResort
-	if why := p.whyAwaitAddress(r); why != nil && !mayFreeAddress {
-		p.applyVerdict(pending, verdict{wait: why})
+	// Such a task can't start, so it must not take room from others or choose the node of its group.
+	if p.stillAwaitsAddress(r) {
+		p.replanOnRoom(pl.svc)
 		return
 	}
 	queue.add(r, pending)

@@ -160,7 +160,8 @@
 //	    placement_refusals constraints_and_eviction drain_nowhere_to_go
 //	no room for an old and a new task, or no address: the old one makes room, within what the
 //	service can spare; nothing is written while a task waits:
-//	    no_room_for_both network_without_addresses no_address_takes_no_room TestComesToRest
+//	    no_room_for_both network_without_addresses no_address_takes_no_room no_address_and_no_node
+//	    TestComesToRest
 //	rebalancing, on demand:
 //	    rebalance_after_a_node_returned rebalance_stop_first rebalance_that_fails
 //	    rebalance_overtaken rebalance_without_addresses TestRebalance TestRebalanceCarriedOut
