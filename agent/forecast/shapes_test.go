@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/internal/testseed"
@@ -248,6 +249,22 @@ func TestAForecastEndsOnceRoomIsMade(t *testing.T) {
 		require.Len(t, all, 1, name)
 		require.InDelta(t, 20, all[0].ended, 0.05, name)
 	}
+}
+
+// Compared with the hours of a dump three days ago, the disk seems to have shrunk.
+func TestAForecastOutlastsADumpAtAnotherHour(t *testing.T) {
+	g := gauge{total: 1, hourly: make(series, HourlySteps)}
+	for hour := range g.hourly {
+		g.hourly[hour] = growing(0.3, 0, 0.02)(float64(hour) / hoursPerDay)
+	}
+	now := len(g.hourly) - 1
+	g.used = g.hourly[now]
+	g.peaks = g.hourly
+	for age := 1; age <= 3; age++ {
+		g.hourly[now-3*hoursPerDay-age] += 0.15
+	}
+	reported := &api.Shortage{EndsAt: timestamppb.New(monday)}
+	require.InDelta(t, 0.02, g.continuedTrend(reported).perDay, 0.001)
 }
 
 func TestAForecastEndsIfGrowthStops(t *testing.T) {

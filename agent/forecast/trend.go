@@ -200,9 +200,11 @@ func (g gauge) continuedTrend(reported *api.Shortage) trend {
 	if g.used+g.total*leastDailyGrowth < g.hourly.between(hoursPerDay+6, 6).lowest() {
 		return trend{} // it has fallen by more than noise
 	}
+	// A nightly dump that was made at another time spoils a few of the hours, which must stay a minority.
+	const comparedHours = 9
 	for days := 3; days > 0; days-- { // the history may be shorter, or have a gap
 		hours := days * hoursPerDay
-		if rise := g.hourly.rises(hours, 3).median(); !math.IsNaN(rise) {
+		if rise := g.hourly.rises(hours, comparedHours).median(); !math.IsNaN(rise) {
 			return g.within(reportedHorizon, rise/float64(days), g.room(), hours)
 		}
 	}
