@@ -19,6 +19,8 @@ var (
 		`backup run|rollout (promote|resume|retry|abort)|(stack )?rollback) \S|^orch node drain .*--volumes`)
 	// blank matches what the operator has to fill in, such as NODE.
 	blank = regexp.MustCompile(` [A-Z]{2,}\b`)
+	// storedWait matches the advice in a task's wait, which is never tried, as with doctor.
+	storedWait = regexp.MustCompile(`if it is off for good|moves both, and --stop`)
 	// forLater matches a clause whose command needs something else to happen first. "If" doesn't count, because the
 	// cluster can't tell whether a host is gone for good.
 	forLater   = regexp.MustCompile(`(?i)\b(once|then|after that|so that)\b`)
@@ -56,7 +58,7 @@ func (c *cluster) followOutput(source, command string) {
 		output = failure // the same holds for its progress before an error
 	}
 	advisesNow := func(clause string) bool {
-		isStoredWait := strings.Contains(clause, "if it is off for good") // which is never tried, as with doctor
+		isStoredWait := storedWait.MatchString(clause)
 		return slices.Contains(refusableIn(clause), command) && !forLater.MatchString(clause) && !isStoredWait
 	}
 	if !slices.ContainsFunc(clauseEnd.Split(output, -1), advisesNow) {
