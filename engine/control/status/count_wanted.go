@@ -17,33 +17,34 @@ func (s *summary) countWanted(slots []slotWithTasks) int32 {
 	case api.ModeJob:
 		return max(s.svc.Spec.Job.GetCompletions(), 1)
 	case api.ModeGlobal:
-		// Neither number is enough alone: a paused node keeps its slot, and a new node has none yet.
-		var regular int32
+		// Neither nodes nor slots are enough alone: a paused node keeps its slot, and a new node has none yet.
+		nodes := s.fittingNodes()
 		for _, each := range slots {
 			if state.IsRegular(each.slot) && !s.isFromEarlierPlacement(each.slot) {
-				regular++
+				nodes[state.SlotNode(each.slot)] = true
 			}
 		}
-		return max(regular, s.countFittingNodes())
+		return int32(len(nodes))
 	}
 	return 0
 }
 
-// countFittingNodes returns how many nodes are to have a task of a global service, also before it has a slot there.
-func (s *summary) countFittingNodes() (n int32) {
+// fittingNodes returns the nodes that are to have a task of a global service, by name, even before it has a slot there.
+func (s *summary) fittingNodes() map[string]bool {
 	anchor := s.svc.Spec.GetPlacement().GetNear()
 	var anchorHosts map[string]bool
 	if anchor != "" {
 		anchorHosts = reconcile.Hosts(s.view, spec.ServiceID(s.svc.Stack, anchor))
 	}
+	fitting := map[string]bool{}
 	for _, node := range s.view.Nodes() {
 		isCandidate := anchor == "" || anchorHosts[node.Id]
 		// CanRun checks the constraints, like Fits, and also that the service has an image for the node's platform.
 		if isCandidate && node.Availability == api.NodeActive && spec.CanRun(s.svc.Spec, node) {
-			n++
+			fitting[node.Name] = true
 		}
 	}
-	return n
+	return fitting
 }
 
 // awaitsAnchor reports whether a global service is near another one that wants tasks, but has none yet.
