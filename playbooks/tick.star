@@ -8,7 +8,7 @@ For dashboard, run `go install ./cmd/demo/dashboard` in orch's source tree.
 """
 
 runtime = param("runtime", default = "docker", choices = ["docker", "process"], doc = "process: programs on PATH")
-influxdb_image = param("influxdb_image", default = "influxdb:1.12", doc = "InfluxDB 1.x")
+influxdb_image = param("influxdb_image", default = "influxdb:1.13", doc = "InfluxDB 1.x")
 telegraf_image = param("telegraf_image", default = "telegraf:1.39", doc = "Telegraf")
 dashboard_image = param("dashboard_image", default = "chronograf:1.11", doc = "Chronograf, or the orch dashboard")
 dashboard_port = param("dashboard_port", default = 8888, doc = "published port of the dashboard")

@@ -2,7 +2,7 @@
 
 def test_official_images_by_default(t):
     plan = t.plan("tick.star")
-    t.eq(plan.service("influxdb").image, "influxdb:1.12")
+    t.eq(plan.service("influxdb").image, "influxdb:1.13")
     t.eq(plan.service("telegraf").image, "telegraf:1.39")
     t.eq(plan.service("dashboard").image, "chronograf:1.11")
 
@@ -12,8 +12,8 @@ def test_dashboards_are_in_a_volume(t):
     t.eq(plan.warnings, [])
 
 def test_images_are_params(t):
-    plan = t.plan("tick.star", params = {"influxdb_image": "influxdb:1.12.4"})
-    t.eq(plan.service("influxdb").image, "influxdb:1.12.4")
+    plan = t.plan("tick.star", params = {"influxdb_image": "influxdb:1.13.2"})
+    t.eq(plan.service("influxdb").image, "influxdb:1.13.2")
     t.eq(plan.service("telegraf").image, "telegraf:1.39")
 
 def test_processes_need_no_image(t):

@@ -31,7 +31,7 @@ type image struct {
 func (im image) param() string { return im.service + "_image" }
 
 // layout is the rest of an image with our own build. It has the official image's VOLUME, and like that doesn't run its
-// program as root: see the Dockerfiles and entrypoints in https://github.com/influxdata/influxdata-docker, at d457cb9.
+// program as root: see the Dockerfiles and entrypoints in https://github.com/influxdata/influxdata-docker, at 79f79f5.
 type layout struct {
 	dirs    []string
 	owner   int      // of dirs
@@ -41,7 +41,7 @@ type layout struct {
 // tickImages are in the order in which their services start. The official tags are tick.star's defaults. Maintained
 // tags are listed in library/NAME of https://github.com/docker-library/official-images.
 var tickImages = []image{
-	{"influxdb", "influxdb:1.12", influxd, "orch-demo/influxdb", layout{
+	{"influxdb", "influxdb:1.13", influxd, "orch-demo/influxdb", layout{
 		dirs:  []string{"var/lib/influxdb/"},
 		owner: 1500,
 		changes: []string{

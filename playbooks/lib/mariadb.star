@@ -142,7 +142,7 @@ def _check_arguments(name, version, backup, password, check_query):
     parts = version.split(".") if type(version) == "string" else []
     if len(parts) != 2 or not all([p.isdigit() for p in parts]) or [int(p, 10) for p in parts] < [10, 6]:
         fail('mariadb: version must be a series from "10.6" on, in quotes, such as "11.8", not %r; ' % (version,) +
-             'for an exact release, add image = "mariadb:11.8.8"')
+             'for an exact release, add image = "mariadb:11.8.10"')
     if backup != None and type(backup) != "backup":
         fail('mariadb: backup must be a value such as backup("offsite"), not %r' % (backup,))
     if backup and (backup.consistency != "pause" or backup.service or backup.max_pause != "30s"):

@@ -104,7 +104,7 @@ def postgres(
       networks: the networks on which clients reach it. The default is the stack's.
       publish: a port on which every node forwards to the primary.
       password: the user's password, as a secret(). None generates NAME-password.
-      image: an image that is based on the official one, such as "postgres:17.11" or
+      image: an image that is based on the official one, such as "postgres:17.12" or
         "postgres:17-trixie". None means "postgres:VERSION".
       replication_secret: the name of the generated secret with which three instances log in to
         each other. None means NAME-replication. Only change it while the stack is stopped.
@@ -274,7 +274,7 @@ def _check_arguments(name, version, instances, backup, database, user, password,
         fail("postgres: name must be a string, not %r" % (name,))
     if type(version) != "int" or version < 14:
         fail("postgres: version must be a major version from 14 on, such as 17, not %r; " % (version,) +
-             'for an exact release, add image = "postgres:17.11"')
+             'for an exact release, add image = "postgres:17.12"')
     if type(instances) != "int" or instances not in (1, 3):
         fail("postgres: instances must be 1 or 3, not %r" % (instances,))
     if backup != None and type(backup) != "backup":
