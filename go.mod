@@ -9,8 +9,8 @@ require (
 	github.com/BurntSushi/toml v1.6.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/bazelbuild/buildtools v0.0.0-20260904073137-eaa4d125b423 // later ones format differently, so `orch fmt --check` would fail
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.10
+	github.com/chromedp/chromedp v0.25.2
 	github.com/cockroachdb/datadriven v1.0.3
 	github.com/compose-spec/compose-go/v2 v2.16.2 // later ones refuse some env files and merge !reset differently
 	github.com/containerd/errdefs v1.0.0
@@ -27,7 +27,7 @@ require (
 	github.com/godbus/dbus/v5 v5.2.4
 	github.com/google/go-cmp v0.7.0
 	github.com/google/go-containerregistry v0.22.1
-	github.com/google/nftables v0.3.0
+	github.com/google/nftables v0.4.0
 	github.com/goreleaser/nfpm/v2 v2.47.0 // later ones need a newer yaml/v4, which reads Compose files differently
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.7.3 // v1.8.0 needs a go-metrics with which raft-boltdb v2.3.1 doesn't build

@@ -229,7 +229,8 @@ func TestRulesAreWrittenOnce(t *testing.T) {
 	host := newPlace(t)
 	f := newFirewall(t)
 	var all []*api.InternalNetwork
-	for vni := range uint32(2 * elementsPerMessage) {
+	const networks = 2000 // the elements for these don't fit into one netlink message of 64 KiB
+	for vni := range uint32(networks) {
 		all = append(all, &api.InternalNetwork{Vni: vni + 1, Gateway: "10.7.0.1"})
 	}
 	handle := func(f *Firewall) (n uint64) {

@@ -111,9 +111,6 @@ func read(table string) (map[string]elements, error) {
 	return all, nil
 }
 
-// elementsPerMessage is how many elements fit into one message.
-const elementsPerMessage = 500
-
 // write replaces the table in one step, or removes it if it would be empty.
 func write(table string, all map[string]elements) error {
 	c, err := nftables.New()
@@ -165,17 +162,12 @@ func addSets(c *nftables.Conn, t *nftables.Table, all map[string]elements) (map[
 			s.KeyType = nftables.MustConcatSetType(types[n]...)
 			s.Concatenation = true
 		}
-		if err := c.AddSet(s, nil); err != nil {
-			return nil, err
+		var members []nftables.SetElement
+		for _, k := range slices.Sorted(maps.Keys(all[n])) {
+			members = append(members, nftables.SetElement{Key: []byte(k)})
 		}
-		for keys := range slices.Chunk(slices.Sorted(maps.Keys(all[n])), elementsPerMessage) {
-			some := make([]nftables.SetElement, len(keys))
-			for j, k := range keys {
-				some[j].Key = []byte(k)
-			}
-			if err := c.SetAddElements(s, some); err != nil {
-				return nil, err
-			}
+		if err := c.AddSet(s, members); err != nil {
+			return nil, err
 		}
 		sets[n] = s
 	}

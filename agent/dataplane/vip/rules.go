@@ -113,10 +113,8 @@ const translated = 1 << 5
 func (r *rules) change(d *difference) error {
 	gone := r.elements(d.removed)
 	for _, n := range slices.Sorted(maps.Keys(gone)) {
-		for some := range slices.Chunk(gone[n], perMessage) {
-			if err := r.conn.SetDeleteElements(r.sets[n], some); err != nil {
-				return err
-			}
+		if err := r.conn.SetDeleteElements(r.sets[n], gone[n]); err != nil {
+			return err
 		}
 	}
 	for _, v := range d.removed {
@@ -132,17 +130,12 @@ func (r *rules) change(d *difference) error {
 	}
 	added := r.elements(d.added)
 	for _, n := range slices.Sorted(maps.Keys(added)) {
-		for some := range slices.Chunk(added[n], perMessage) {
-			if err := r.conn.SetAddElements(r.sets[n], some); err != nil {
-				return err
-			}
+		if err := r.conn.SetAddElements(r.sets[n], added[n]); err != nil {
+			return err
 		}
 	}
 	return nil
 }
-
-// perMessage is how many elements fit into one message.
-const perMessage = 500
 
 // setOf returns the name of the set that holds a virtual address.
 func setOf(v *api.Virtual) string {
