@@ -65,13 +65,19 @@ func TestAssetsDuringUpdates(t *testing.T) {
 	}
 }
 
-// siteImage returns an image with the program in testdata/site.
+// siteImage returns an image with the program in testdata/site. $ORCH_TEST_SITE may name that program, because the user
+// of .ci/unprivileged has no Go to build it.
 func siteImage(c *e2e.Local, name string) string {
 	c.Helper()
 	dir, image := c.TempDir(), "orch-test/"+name+":1"
-	build := e2e.Command(c.T, "go", "build", "-o", filepath.Join(dir, "site"), "./testdata/site")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	e2e.Must(c.T, build.Run())
+	program := filepath.Join(dir, "site")
+	if built := os.Getenv("ORCH_TEST_SITE"); built != "" {
+		e2e.CopyProgram(c.T, built, program)
+	} else {
+		build := e2e.Command(c.T, "go", "build", "-o", program, "./testdata/site")
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		e2e.Must(c.T, build.Run())
+	}
 	e2e.Must(c.T, e2e.Command(c.T, "sh", "-c", `tar -c -C "$0" site | docker import - "$1"`, dir, image).Run())
 	c.Cleanup(func() { e2e.Must(c.T, exec.Command("docker", "image", "rm", "-f", image).Run()) })
 	return image
