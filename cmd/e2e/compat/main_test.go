@@ -6,8 +6,8 @@
 //
 // Unchanged files plan no change: testdata/deployed has each example and Compose golden as a release has deployed it.
 //
-// The first change after an upgrade needs Docker, so TestFirstChangeAfterAnUpgrade in cmd/e2e/hosts tests it. Add each
-// release to its list.
+// The first change after an upgrade needs Docker, so TestFirstChangeAfterAnUpgrade and
+// TestFirstChangeFromAnotherCheckout in cmd/e2e/hosts test it. Add each release to their list, releasesSince020.
 //
 // An unchanged call of the library plans no change either: testdata/library has its modules with scripts, as released.
 //

@@ -54,11 +54,17 @@ printf 'FROM %s\nVOLUME /tmp\n' "$0" >Dockerfile && docker build -qt scratchy:1 
 printf 'FROM %s\nCOPY version /public/\nVOLUME /public\n' "$0" >Dockerfile
 for v in 1 2 3; do echo $v >version && docker build -qt site:$v .; done`
 
+// The commits of the releases whose first change after an upgrade is tested. Add each new one to releasesSince020.
+var (
+	releasesBefore020 = []string{"2a761d3", "3b560f2"}
+	releasesSince020  = []string{"0ec9466c", "e7df584f"}
+)
+
 // TestFirstChangeAfterAnUpgrade has a release deploy the same stacks to two clusters, and upgrades one of them. Then it
 // makes one ordinary change to each stack on both, without a terminal, and compares the outcomes.
 func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"2a761d3", "3b560f2", "0ec9466c"} {
+	for _, release := range slices.Concat(releasesBefore020, releasesSince020) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			program := buildRelease(t, release)
@@ -75,7 +81,8 @@ func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 			}
 
 			containers := func() string { return upgraded.shell("docker ps -q") }
-			if release == "0ec9466c" {
+			recordsDeliveries := slices.Contains(releasesSince020, release)
+			if recordsDeliveries {
 				pinned.deployShallowClone("mkdir conf.d; echo 1 >conf.d/old.conf")
 			}
 			before := containers()
@@ -101,7 +108,7 @@ func TestFirstChangeAfterAnUpgrade(t *testing.T) {
 			got, _ := runner{w, stays.host, w.Program()}.deploy("plain", 3, "")
 			require.Equal(t, outcome{0, startFirst, false, "3"}, got, "a new CLI with the release's engine")
 
-			if release == "0ec9466c" {
+			if recordsDeliveries {
 				upgraded.renamesInAShallowClone()
 			}
 			upgraded.followAdviceAboutImages()

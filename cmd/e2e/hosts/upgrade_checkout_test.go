@@ -18,15 +18,24 @@ import (
 	"orch/internal/testneed"
 )
 
-// TestFirstChangeFromAnotherCheckout has the last release deploy a repository with each kind of stack to two clusters,
-// and upgrades one of them. Then a CI job changes each stack from a fresh, shallow clone in another folder. The exit
-// codes, what the stacks serve and all of their data must be the same on both clusters.
+// TestFirstChangeFromAnotherCheckout has a release deploy a repository with each kind of stack to two clusters, and
+// upgrades one of them. Then a CI job changes each stack from a fresh, shallow clone in another folder. The exit codes,
+// what the stacks serve and all of their data must be the same on both clusters.
 func TestFirstChangeFromAnotherCheckout(t *testing.T) {
 	t.Parallel()
 	testneed.Programs(t, "restic", "apt-get", "dpkg-deb", "curl", "git")
+	for _, release := range releasesSince020 {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			changeFromAnotherCheckout(t, release)
+		})
+	}
+}
+
+func changeFromAnotherCheckout(t *testing.T, release string) {
 	repository, err := txtar.ParseFile("testdata/checkouts.txtar")
 	e2e.Must(t, err)
-	program := buildRelease(t, "0ec9466c")
+	program := buildRelease(t, release)
 	w := newDockerHosts(t, 2)
 	released := filepath.Join(w.Dir, "released", "orch")
 	e2e.Must(t, os.Mkdir(filepath.Dir(released), 0o755))
