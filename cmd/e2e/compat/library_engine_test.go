@@ -21,11 +21,15 @@ import (
 	"orch/playbooks/eval"
 )
 
-// releasedSet is the command set of the release that testdata/surface describes.
-const releasedSet = 13
+// The command set and the language of 0.2.0, whose engines must still accept the library. They don't follow
+// testdata/surface, which each release rewrites.
+const (
+	releasedSet      = 13
+	releasedLanguage = "testdata/language-0ec9466c.txt"
+)
 
 // The command line sends its own library with a playbook, and the engine evaluates that with the engine's builtins.
-// So the library may only use what is newer than the last release if the playbook asks for it.
+// So the library may only use what is newer than 0.2.0 if the playbook asks for it.
 func TestReleasedEngineAcceptsTheDatabases(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{
@@ -66,9 +70,9 @@ func setOf(stack *api.StackSpec) uint32 {
 	return state.SetBeyond(&api.Command{Kind: &api.Command_PutRelease{PutRelease: put}}, releasedSet)
 }
 
-// evaluateAsReleased evaluates a bundle whose library modules only get the builtins and parameters of the last release.
+// evaluateAsReleased evaluates a bundle whose library modules only get the builtins and parameters of 0.2.0.
 func evaluateAsReleased(t *testing.T, b *api.Bundle) error {
-	language := strings.Split(e2e.Read(t, "testdata/surface/language.txt"), "\n")
+	language := strings.Split(e2e.Read(t, releasedLanguage), "\n")
 	restricted := &api.Bundle{Root: b.Root}
 	for i, f := range b.Files {
 		isLibrary := strings.HasPrefix(f.Path, spec.LibraryPrefix) && strings.HasSuffix(f.Path, ".star")
