@@ -6,12 +6,11 @@ import (
 	"context"
 	"errors"
 	"net"
-	"os"
-	"runtime"
 	"strconv"
 
-	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"orch/internal/thread"
 )
 
 // connect connects a tunnel with a port of a task.
@@ -50,7 +49,10 @@ func dial(ctx context.Context, address, namespace, port string) (*net.TCPConn, e
 	if !errors.Is(err, unix.ECONNREFUSED) || namespace == "" {
 		return c, err
 	}
-	loopbackErr := inNamespace(namespace, func() (err error) {
+	loopbackErr := thread.Run(func() (err error) {
+		if err := thread.Join(namespace); err != nil {
+			return err
+		}
 		c, err = connect("127.0.0.1")
 		return err
 	})
@@ -58,30 +60,4 @@ func dial(ctx context.Context, address, namespace, port string) (*net.TCPConn, e
 		return nil, err // the first error is about the address that other clients use
 	}
 	return c, nil
-}
-
-// inNamespace runs fn on a new thread in a network namespace.
-func inNamespace(path string, fn func() error) error {
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so that the thread ends with this goroutine
-		if unix.Gettid() == os.Getpid() {
-			// The main thread can't end. Keep it locked meanwhile, so that the next call gets another one.
-			defer runtime.UnlockOSThread()
-			done <- inNamespace(path, fn)
-			return
-		}
-		done <- func() error {
-			ns, err := netns.GetFromPath(path)
-			if err != nil {
-				return err
-			}
-			defer ns.Close()
-			if err := netns.Set(ns); err != nil {
-				return err
-			}
-			return fn()
-		}()
-	}()
-	return <-done
 }

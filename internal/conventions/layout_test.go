@@ -43,6 +43,7 @@ var may = map[string][]string{
 	"internal/testneed":     {},
 	"internal/testseed":     {},
 	"internal/textfile":     {},
+	"internal/thread":       {},
 	"internal/timeline":     {"internal/wake"},
 	"internal/unixsocket":   {},
 	"internal/wake":         {},
@@ -455,7 +456,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 var basic = []string{
 	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span", "internal/credential",
 	"internal/child", "internal/diskspace", "internal/prose", "internal/shellwords", "internal/textfile",
-	"internal/lazyregexp",
+	"internal/lazyregexp", "internal/thread",
 }
 
 // roots may import anything: nothing is above them.
@@ -579,6 +580,7 @@ var impureImports = map[string]string{
 	"orch/internal/child":      "a decision depends on nothing outside",
 	"orch/internal/diskspace":  "a decision depends on nothing outside",
 	"orch/internal/sizelimit":  "a decision depends on nothing outside",
+	"orch/internal/thread":     "a decision depends on nothing outside",
 	"orch/internal/wake":       "a decision takes no time",
 }
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"orch/internal/thread"
 )
 
 // bind is one mount in a task's namespace.
@@ -262,14 +264,5 @@ func show(from, to string, entry os.DirEntry) error {
 // joinNamespace moves the calling thread, which must be locked and never unlocked, into the
 // namespace of p that has a name in /proc.
 func joinNamespace(p process, name string) error {
-	ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/%s", p.PID, name))
-	if err != nil {
-		return err
-	}
-	defer ns.Close()
-	// A thread can't enter a mount namespace while it shares its root and working folder with others; see setns(2).
-	if err := unix.Unshare(unix.CLONE_FS); err != nil {
-		return err
-	}
-	return unix.Setns(int(ns.Fd()), 0)
+	return thread.Join(fmt.Sprintf("/proc/%d/ns/%s", p.PID, name))
 }

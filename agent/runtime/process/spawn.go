@@ -5,29 +5,18 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"orch/internal/thread"
 )
 
 // inTask runs fn on a thread of its own, which place first moves into the task's namespaces. fn gets the attributes for
-// the processes that it starts. If cgroup is set, those processes are in the task's cgroup. The thread ends with fn, or
-// Go would run other goroutines in the task's namespaces.
+// the processes that it starts. If cgroup is set, those processes are in the task's cgroup.
 func inTask(l *launch, cgroup bool, place func() error, fn func(*syscall.SysProcAttr) error) error {
-	done := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so that the thread ends with this goroutine
-		if unix.Gettid() == os.Getpid() {
-			// The main thread can't end. Keep it locked meanwhile, so that the next call gets another one.
-			defer runtime.UnlockOSThread()
-			done <- inTask(l, cgroup, place, fn)
-			return
-		}
-		done <- runOnThread(l, cgroup, place, fn)
-	}()
-	return <-done
+	return thread.Run(func() error { return runOnThread(l, cgroup, place, fn) })
 }
 
 // runOnThread is the part of inTask that runs on the locked thread.
