@@ -26,6 +26,7 @@ import (
 	"orch/agent/logs/logarchive"
 	"orch/agent/runtime/docker"
 	"orch/agent/runtime/process"
+	"orch/agent/runtime/taskfiles"
 	"orch/agent/session"
 	"orch/agent/session/engines"
 	"orch/agent/space"
@@ -119,6 +120,9 @@ func New(cfg Config) (*Agent, error) {
 	dockerConfig.IsOnLocalDisk = space.IsOnLocalDisk
 	if n := a.plane.Networks(); n != nil { // a nil pointer would make an interface that isn't nil
 		dockerConfig.Plane = n
+	}
+	if err := taskfiles.AllowExec(cfg.Cluster); err != nil { // most tasks don't need it, so the agent still starts
+		cfg.Logger.Warn("tasks may be unable to execute their secrets and configs", "error", err)
 	}
 	var err error
 	if a.docker, err = docker.New(dockerConfig); err != nil {

@@ -30,10 +30,7 @@ type Dir struct{ root string }
 // /dev/shm/orch-<cluster>.
 func Open(root, cluster string) (*Dir, error) {
 	if root == "" {
-		root = "/dev/shm/orch-" + FolderName(cluster)
-		if onTmpfs("/run") && unix.Access("/run", unix.W_OK) == nil {
-			root = "/run/orch/" + FolderName(cluster)
-		}
+		root, _ = defaultFolders(cluster)
 	}
 	if err := os.MkdirAll(root, 0o711); err != nil {
 		return nil, fmt.Errorf("cannot create the folder for secrets: %w", err)
@@ -46,6 +43,15 @@ func Open(root, cluster string) (*Dir, error) {
 		return nil, fmt.Errorf("cannot store secrets in %q: it belongs to another user; remove it", root)
 	}
 	return &Dir{root}, nil
+}
+
+// defaultFolders returns the root for a cluster's files, and the topmost folder of orch on the way there.
+func defaultFolders(cluster string) (root, top string) {
+	if onTmpfs("/run") && unix.Access("/run", unix.W_OK) == nil {
+		return "/run/orch/" + FolderName(cluster), "/run/orch"
+	}
+	root = "/dev/shm/orch-" + FolderName(cluster)
+	return root, root
 }
 
 // IsOwn reports whether path exists and belongs to the agent's user.
