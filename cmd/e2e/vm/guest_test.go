@@ -129,7 +129,7 @@ func (g *guest) until(t *testing.T, script string) {
 	until(t, "", func() (string, error) { return g.try(t.Context(), nil, script) })
 }
 
-// upload copies a program of $ORCH_VM into a folder of the guest.
+// upload copies a file of $ORCH_VM into a folder of the guest.
 func (g *guest) upload(t *testing.T, program, folder string) {
 	t.Helper()
 	f, err := os.Open(filepath.Join(g.lab.files, program))

@@ -15,7 +15,7 @@ read -r mirror _ < <(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' 'Ori
 }
 # Without apparmor, Docker starts no container on Debian's kernel. firewalld needs libpam-systemd through a virtual
 # package, which debootstrap doesn't resolve.
-packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,curl,openssh-server,sudo,linux-image-cloud-amd64
+packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,curl,restic,openssh-server,sudo,linux-image-cloud-amd64
 packages+=,docker.io,apparmor,docker-registry,iptables,nftables,ufw,firewalld,libpam-systemd
 [ "$release" = bookworm ] || packages+=,docker-cli # since Debian 13, docker.io only recommends it
 debootstrap --variant=minbase --include="$packages" "$release" "$root" "$mirror" || {
