@@ -177,6 +177,12 @@
   paths: [playbooks/compose, engine/clusterapi/draft, agent/runtime/projectfolder, cmd/e2e/hosts/upgrade_c*, cmd/e2e/hosts/testdata/checkouts.txtar]
 
 - target: test-hosts
+  run: [UpgradeRepairs]
+  time: 1m
+  note: It builds an earlier release from Git's history.
+  paths: [agent/runtime/taskfiles, cmd/e2e/hosts/executable_test.go]
+
+- target: test-hosts
   run: [LogArchive]
   time: 1m
   paths: [agent/logs, cmd/e2e/hosts/log_archive_test.go]

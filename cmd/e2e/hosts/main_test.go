@@ -21,7 +21,7 @@ import (
 // They don't call t.Parallel, because .ci/run runs the linters beside them.
 var coreTests = []func(*testing.T){
 	TestClusterOnHosts, TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing,
-	TestRoutesOnHosts,
+	TestRoutesOnHosts, TestDeliveredFilesExecuteOnHosts, TestOldestDocker,
 }
 
 // maxParallel limits the tests that run at once on a machine with many cores, where all hosts still share one disk.

@@ -16,11 +16,11 @@ import (
 const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // owned are the folders that start with the machine's content and are then the
-// host's; empty are those that start empty, as do /run and /dev/shm, which are
-// on tmpfs.
+// host's; empty are those that start empty, as do /run, /tmp and /dev/shm,
+// which are on tmpfs.
 var (
 	owned = []string{"/etc", "/opt", "/usr/local", "/var"}
-	empty = []string{"/home", "/root", "/tmp"}
+	empty = []string{"/home", "/root"}
 )
 
 // Host is one of a Set.
@@ -120,10 +120,6 @@ func (h *Host) halt() error {
 	return err
 }
 
-// firstPath is an environment variable: a folder that comes first in the PATH of
-// hosts, for example with another dockerd.
-const firstPath = "ORCH_HOSTS_PATH"
-
 // Command returns a command that runs a program on the host, as root, in /, with
 // this process's environment except for PATH. Its process is outside the host
 // and waits for the one inside. Both are in a process group of their own, which
@@ -136,7 +132,7 @@ func (h *Host) Command(ctx context.Context, name string, args ...string) *exec.C
 			cmd.Env = append(cmd.Env, kv)
 		}
 	}
-	cmd.Env = append(cmd.Env, "PATH="+strings.TrimPrefix(os.Getenv(firstPath)+":"+path, ":"))
+	cmd.Env = append(cmd.Env, "PATH="+h.set.docker+":"+path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd

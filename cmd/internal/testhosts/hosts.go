@@ -1,7 +1,8 @@
 // Package testhosts runs several Docker hosts on one Linux machine, for tests and
 // benchmarks. Each has its own network, mount, UTS and PID namespaces, its own
 // dockerd and sshd, and its own /etc, /home, /opt, /root, /run, /tmp,
-// /usr/local and /var. The rest is the machine's, and shared.
+// /usr/local and /var. The rest is the machine's, and shared. Docker
+// and the mount options of /run, /tmp and /dev/shm are those of Debian 13.
 //
 // It needs root and the tools that Missing names. The hosts' network is isolated:
 // DNS lookups of other names fail at once, and nothing outside the machine can be
@@ -27,6 +28,8 @@ import (
 type Options struct {
 	// Docker starts a dockerd on each host, with the usual socket and folders.
 	Docker bool
+	// OldestDocker gives the hosts Docker 20.10 instead of Debian 13's.
+	OldestDocker bool
 	// NAT is how many of the hosts, the last ones, are each behind a NAT of
 	// their own. The others see the NAT's address, and can't connect to it.
 	NAT int
@@ -49,6 +52,7 @@ type Set struct {
 	Hosts []*Host
 
 	name    string // the names of its cgroups begin with it
+	docker  string // the folder with Docker's programs, which comes first in the PATH of commands
 	fabric  *fabric
 	options Options
 }
@@ -63,6 +67,9 @@ func Up(ctx context.Context, n int, o Options) (_ *Set, err error) {
 		return nil, err
 	}
 	s := &Set{options: o}
+	if s.docker, err = findDocker(ctx, o); err != nil {
+		return nil, err
+	}
 	if err := s.makeDir(); err != nil {
 		return nil, err
 	}

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/internal/testneed"
 )
 
@@ -106,13 +108,25 @@ func TestHosts(t *testing.T) {
 			}
 		}
 	})
+	t.Run("have the Docker and the mount options of Debian 13", func(t *testing.T) {
+		if os.Getenv(otherDocker) == "" {
+			require.Regexp(t, `^26\.`, a.must(t, "docker", "version", "--format", "{{.Server.Version}}"))
+		}
+		for folder, options := range map[string]string{
+			"/run": "rw,nosuid,nodev,noexec,relatime", "/tmp": "rw,nosuid,nodev,relatime",
+			"/dev/shm": "rw,nosuid,nodev,relatime",
+		} {
+			topmost := a.must(t, "findmnt", "--first-only", "--direction", "backward", "-no", "VFS-OPTIONS", folder)
+			require.Equal(t, options, topmost, folder)
+		}
+	})
 	t.Run("let root log in", func(t *testing.T) {
 		for _, h := range s.Hosts {
 			ssh := exec.CommandContext(t.Context(), "ssh", "-F", "/dev/null", "-i", s.KeyFile(),
 				"-o", "UserKnownHostsFile="+s.KnownHosts(), "-o", "BatchMode=yes",
 				"root@"+h.Addr, "hostname; echo $PATH")
 			out, err := ssh.CombinedOutput()
-			if got := string(out); err != nil || got != h.Name+"\n"+path+"\n" {
+			if got := string(out); err != nil || got != h.Name+"\n"+s.docker+":"+path+"\n" {
 				t.Errorf("ssh to %s: %v: %q", h.Name, err, got)
 			}
 		}

@@ -5,6 +5,10 @@ import _ "embed"
 // Scripts that set up hosts; each begins with its arguments. They run with
 // `sh -e`, except for holdScript, which sets that itself.
 var (
+	//go:embed scripts/apt.sh
+	aptScript string
+	//go:embed scripts/docker.sh
+	dockerScript string
 	//go:embed scripts/hold.sh
 	holdScript string
 	//go:embed scripts/freeze.sh

@@ -20,7 +20,8 @@ import (
 const prefix = "orch-hosts-"
 
 var tools = []string{
-	"dockerd", "docker", "ip", "iptables", "nft", "nsenter", "mount", "hostname", "ssh-keygen", "/usr/sbin/sshd",
+	"docker", "ip", "iptables", "nft", "nsenter", "mount", "hostname", "ssh-keygen", "/usr/sbin/sshd",
+	"apt-get", "patchelf",
 }
 
 // Missing returns why this machine can't run hosts, or nil.

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Functions for scripts that create images from the packages of Debian 13.
-# shellcheck source-path=SCRIPTDIR source=debian13.sh
-. "$(dirname "$0")/debian13.sh"
+# shellcheck source-path=SCRIPTDIR source=../../../internal/testhosts/scripts/apt.sh
+. "$(dirname "$0")/../../../internal/testhosts/scripts/apt.sh"
 suffix=$(cat "$0" "$(dirname "$0")/debian13-image.sh" | sha256sum | cut -c1-12).tar
 root=$work/root
 
@@ -9,7 +9,7 @@ root=$work/root
 unpack() {
 	rm -rf "$root" "$work/debs"
 	mkdir -p "$root/run" "$root/var" "$root/usr/local/bin"
-	prepare_apt
+	prepare_apt trixie
 	packages=$(apt -s install bash dash coreutils findutils grep sed tar hostname libc-bin "$@" |
 		awk '/^Inst / { print $2 }' | grep -Ev '^(perl|libperl|dpkg|debconf|systemd|libsystemd-shared|galera)')
 	# shellcheck disable=SC2086 # a list of names

@@ -3,9 +3,9 @@
 # a temporary folder. $1 is the shell code of the step.
 # shellcheck disable=SC2317 # the step calls the functions
 set -eu
-# shellcheck source-path=SCRIPTDIR source=debian13.sh
-. "$(dirname "$0")/debian13.sh"
-prepare_apt
+# shellcheck source-path=SCRIPTDIR source=../../../internal/testhosts/scripts/apt.sh
+. "$(dirname "$0")/../../../internal/testhosts/scripts/apt.sh"
+prepare_apt trixie
 cd "$work/debs"
 
 postgres() { echo 'postgres (PostgreSQL) 17.6'; }

@@ -7,13 +7,13 @@
 set -eu
 image=${1:?usage: postgres-patroni-image.sh IMAGE [PACKAGES]}
 more=${2:-}
-# shellcheck source-path=SCRIPTDIR source=debian13.sh
-. "$(dirname "$0")/debian13.sh"
+# shellcheck source-path=SCRIPTDIR source=../../../internal/testhosts/scripts/apt.sh
+. "$(dirname "$0")/../../../internal/testhosts/scripts/apt.sh"
 archive=$cache/postgres-patroni-$(echo "$more" | cat "$0" - | sha256sum | cut -c1-12).tar
 root=$work/root
 
 download() {
-	prepare_apt
+	prepare_apt trixie
 	# shellcheck disable=SC2086 # a list of names
 	packages=$(apt -s install postgresql-17 patroni python3-etcd python3-psycopg2 etcd-server $more \
 		bash dash coreutils findutils grep gzip sed tar zstd util-linux libc-bin | awk '/^Inst / { print $2 }' |

@@ -2,8 +2,8 @@
 # Links $1 to an archive for `docker load`. It has postgres:17 of postgres-patroni-image.sh with the packages $3,
 # and shop:2 from the text of a Dockerfile in $2. Only the first run builds them, in the Docker of $DOCKER_HOST.
 set -eu
-# shellcheck source-path=SCRIPTDIR source=debian13.sh
-. "$(dirname "$0")/debian13.sh"
+# shellcheck source-path=SCRIPTDIR source=../../../internal/testhosts/scripts/apt.sh
+. "$(dirname "$0")/../../../internal/testhosts/scripts/apt.sh"
 create=$(dirname "$0")/postgres-patroni-image.sh
 saved=$cache/postgres-saved-$(echo "$2 $3" | cat "$0" "$create" - | sha256sum | cut -c1-12).tar
 

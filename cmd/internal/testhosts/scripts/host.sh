@@ -16,8 +16,10 @@ for d in docker containerd orch; do
 	mount --bind "$DIR/$d" "/var/lib/$d"
 done
 
-mount -t tmpfs -o mode=755 tmpfs /run
-mount -t tmpfs tmpfs /dev/shm
+# The options are Debian 13's: /run is from the init of initramfs-tools, /dev/shm from systemd's mount-setup.c, and /tmp
+# from its tmp.mount.
+mount -t tmpfs -o nosuid,nodev,noexec,mode=755 tmpfs /run
+mount -t tmpfs -o nosuid,nodev tmpfs /dev/shm
 mkdir -p /run/lock /run/sshd /run/cgroup /run/set
 mount --rbind /sys/fs/cgroup /run/cgroup
 mount -t sysfs sysfs /sys
@@ -26,9 +28,9 @@ umount -R /run/cgroup
 rmdir /run/cgroup
 
 chmod 700 "$DIR/root"
-chmod 1777 "$DIR/tmp"
 mount --bind "$SET" /run/set
 for d in $EMPTY; do mount --bind "$DIR$d" "$d"; done
+mount -t tmpfs -o nosuid,nodev tmpfs /tmp
 mkdir -p "$SET"
 mount --bind /run/set "$SET"
 umount /run/set
