@@ -36,6 +36,7 @@ var may = map[string][]string{
 	"internal/post":         {},
 	"internal/prose":        {},
 	"internal/ratelimit":    {},
+	"internal/registryhttp": {},
 	"internal/shellwords":   {},
 	"internal/sizelimit":    {},
 	"internal/span":         {},
@@ -368,7 +369,7 @@ var may = map[string][]string{
 		"engine/api", "engine/api/volumeorders", "agent/task", "agent/runtime/taskfiles", "agent/runtime/proctree",
 		"agent/runtime/volumefiles", "agent/runtime/projectfolder",
 		"agent/tunnel/taskcopy", "internal/dockerlogin", "agent/session/engines", "agent/image", "agent/image/clean",
-		"agent/dataplane/sockets",
+		"agent/dataplane/sockets", "internal/registryhttp",
 	},
 	"agent/session/engines": {"engine/api", "engine/api/apiconnect"},
 	"agent/image/clean":     {"engine/api", "agent/image"},
@@ -436,7 +437,7 @@ var may = map[string][]string{
 	"playbooks/lsp":      {"playbooks/eval", "playbooks/analysis"},
 	"playbooks/packages": {"internal/spelling"},
 	"playbooks/packages/fetch": {
-		"internal/atomicfile", "internal/dockerlogin", "internal/wake", "playbooks/packages",
+		"internal/atomicfile", "internal/dockerlogin", "internal/registryhttp", "internal/wake", "playbooks/packages",
 	},
 	"playbooks/packages/project": {"internal/atomicfile", "playbooks/packages", "playbooks/packages/fetch"},
 	"playbooks/playtest": {

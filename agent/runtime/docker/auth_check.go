@@ -47,7 +47,8 @@ func (r *Runtime) tryLogin(ctx context.Context, q *api.RegistryLoginQuery) error
 		if err != nil {
 			return err
 		}
-		wasSent = response.Request.Header.Get("Authorization") != ""
+		last := response.Request // the target of a redirect only gets an anonymous token
+		wasSent = last.URL.Host == root.url.Host && last.Header.Get("Authorization") != ""
 		return response.Body.Close()
 	})
 	r.recordResponse(q.Host, err)

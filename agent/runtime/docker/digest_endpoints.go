@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"orch/internal/dockerlogin"
+	"orch/internal/registryhttp"
 )
 
 const (
@@ -46,15 +48,25 @@ func newRegistries(info system.Info) registries {
 type endpoint struct {
 	url      url.URL // without /v2
 	isMirror bool
-	insecure bool // its certificate is not verified
+	security security
 }
+
+// security says whether the daemon's insecure-registries allow plain HTTP and unverified certificates for a host.
+type security int
+
+const (
+	secure security = iota
+	insecureByName
+	insecureByAddress // only for as long as its name leads into the insecure ranges
+)
 
 // endpoints returns the servers for the domain of an image, in the order in which Docker tries them.
 func (rs registries) endpoints(ctx context.Context, domain string) []endpoint {
 	if domain != hubDomain {
-		all := []endpoint{{url: url.URL{Scheme: "https", Host: domain}, insecure: rs.isInsecure(ctx, domain)}}
-		if all[0].insecure {
-			all = append(all, endpoint{url: url.URL{Scheme: "http", Host: domain}, insecure: true})
+		security := rs.securityOf(ctx, domain)
+		all := []endpoint{{url: url.URL{Scheme: "https", Host: domain}, security: security}}
+		if security != secure {
+			all = append(all, endpoint{url: url.URL{Scheme: "http", Host: domain}, security: security})
 		}
 		return all
 	}
@@ -63,46 +75,56 @@ func (rs registries) endpoints(ctx context.Context, domain string) []endpoint {
 		for _, mirror := range cfg.Mirrors {
 			if u, err := url.Parse(mirror); err == nil { // the daemon has validated it
 				u.Path = strings.TrimSuffix(strings.TrimSuffix(u.Path, "/"), "/v2")
-				all = append(all, endpoint{url: *u, isMirror: true, insecure: rs.isInsecure(ctx, u.Host)})
+				all = append(all, endpoint{url: *u, isMirror: true, security: rs.securityOf(ctx, u.Host)})
 			}
 		}
 	}
 	return append(all, endpoint{url: url.URL{Scheme: "https", Host: hubRegistry}})
 }
 
-// isInsecure reports whether the daemon's insecure-registries include host, by name or by address.
-func (rs registries) isInsecure(ctx context.Context, host string) bool {
+func (rs registries) securityOf(ctx context.Context, host string) security {
 	cfg := rs.info.RegistryConfig
 	if cfg == nil {
-		return false
+		return secure
 	}
 	if index := cfg.IndexConfigs[host]; index != nil {
-		return !index.Secure
-	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	addresses, _ := net.DefaultResolver.LookupIP(ctx, "ip", (&url.URL{Host: host}).Hostname()) // none: it is secure
-	for _, network := range cfg.InsecureRegistryCIDRs {
-		if slices.ContainsFunc(addresses, (*net.IPNet)(network).Contains) {
-			return true
+		if index.Secure {
+			return secure
 		}
+		return insecureByName
 	}
-	return false
+	if rs.insecureRanges().HasHost(ctx, (&url.URL{Host: host}).Hostname()) {
+		return insecureByAddress
+	}
+	return secure
 }
 
-// transport returns a transport with the daemon's proxy and its certificates for an endpoint.
-func (rs registries) transport(e endpoint) (*http.Transport, error) {
-	t := &http.Transport{
-		Proxy: rs.proxy, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: e.insecure},
+func (rs registries) insecureRanges() (ranges registryhttp.InsecureRanges) {
+	for _, network := range rs.info.RegistryConfig.InsecureRegistryCIDRs {
+		if prefix, err := netip.ParsePrefix(network.String()); err == nil { // the daemon has validated it
+			ranges = append(ranges, prefix)
+		}
 	}
-	if e.insecure {
-		return t, nil
+	return ranges
+}
+
+// transport returns a transport with the daemon's proxy and its certificates for an endpoint, and a function that
+// closes its connections.
+func (rs registries) transport(e endpoint) (_ http.RoundTripper, closeIdle func(), _ error) {
+	t := &http.Transport{
+		Proxy: rs.proxy, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSClientConfig: &tls.Config{},
+	}
+	switch e.security {
+	case insecureByName:
+		t.TLSClientConfig.InsecureSkipVerify = true
+		return t, t.CloseIdleConnections, nil
+	case insecureByAddress:
+		return rs.insecureRanges().Transport(e.url.Hostname(), t), t.CloseIdleConnections, nil
 	}
 	if err := loadCertificates(t.TLSClientConfig, filepath.Join(rs.certsDir, e.url.Host)); err != nil {
-		return nil, fmt.Errorf("cannot read Docker's certificates: %w", err)
+		return nil, nil, fmt.Errorf("cannot read Docker's certificates: %w", err)
 	}
-	return t, nil
+	return t, t.CloseIdleConnections, nil
 }
 
 // proxy returns the daemon's proxy for a request. The daemon masks a proxy's password, so such a proxy has to be in

@@ -60,7 +60,7 @@ func TestEndpoints(t *testing.T) {
 	} {
 		var got []string
 		for _, e := range newRegistries(info).endpoints(t.Context(), domain) {
-			got = append(got, e.url.String()+map[bool]string{true: " insecure"}[e.insecure])
+			got = append(got, e.url.String()+map[bool]string{true: " insecure"}[e.security != secure])
 		}
 		if strings.Join(got, ", ") != want {
 			t.Errorf("%s: got %q, want %s", domain, got, want)

@@ -14,6 +14,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
+
+	"orch/internal/registryhttp"
 )
 
 // manifestTypes are those that Docker accepts. A registry hides or converts a manifest of any other type.
@@ -90,7 +92,7 @@ func (rs registries) head(
 
 // repository is an image's repository at one endpoint.
 type repository struct {
-	client *auth.Client
+	client *registryhttp.Client
 	url    *url.URL
 }
 
@@ -112,19 +114,19 @@ func (rs registries) try(
 }
 
 func (rs registries) tryAt(e endpoint, path string, login registry.AuthConfig, use func(repository) error) error {
-	transport, err := rs.transport(e)
+	transport, closeIdle, err := rs.transport(e)
 	if err != nil {
 		return err
 	}
-	defer transport.CloseIdleConnections()
-	client := &auth.Client{Client: &http.Client{Transport: transport}, ClientID: "orch", Cache: auth.NewCache()}
-	client.SetUserAgent("orch")
+	defer closeIdle()
+	var credential auth.CredentialFunc
 	if !e.isMirror { // the credentials are for Docker Hub alone
-		client.Credential = auth.StaticCredential(e.url.Host, auth.Credential{
+		credential = auth.StaticCredential(e.url.Host, auth.Credential{
 			Username: login.Username, Password: login.Password,
 			RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
 		})
 	}
+	client := registryhttp.NewClient(&http.Client{Transport: transport}, credential)
 	return use(repository{client, e.url.JoinPath("v2", path)})
 }
 
@@ -152,7 +154,7 @@ func (repo repository) send(request *http.Request) (*http.Response, error) {
 		return nil, err
 	case response.StatusCode != http.StatusOK:
 		response.Body.Close()
-		return nil, &statusError{repo.url.Host, response.StatusCode, response.Header.Get("Retry-After")}
+		return nil, &statusError{response.Request.URL.Host, response.StatusCode, response.Header.Get("Retry-After")}
 	}
 	return response, nil
 }

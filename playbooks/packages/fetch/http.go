@@ -22,14 +22,14 @@ const (
 // requestTimeout is how long a request may take, with its retries and its response.
 const requestTimeout = 10 * time.Minute
 
-// http returns a client that repeats requests after 429, 5xx and broken connections.
-func (c *Client) http() *http.Client {
+// httpClient returns a client that repeats requests after 429, 5xx and broken connections. transport may be nil.
+func httpClient(transport http.RoundTripper) *http.Client {
 	policy := &retry.GenericPolicy{
 		Retryable: retry.DefaultPredicate, Backoff: retry.ExponentialBackoff(firstWait, 2, 0.1),
 		MinWait: firstWait / 2, MaxWait: 10 * time.Second, MaxRetry: retries,
 	}
 	return &http.Client{
-		Transport: &retry.Transport{Base: c.Transport, Policy: func() retry.Policy { return policy }},
+		Transport: &retry.Transport{Base: transport, Policy: func() retry.Policy { return policy }},
 		Timeout:   requestTimeout,
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if before[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
@@ -49,7 +49,7 @@ func (c *Client) archiveContent(ctx context.Context, address, version string) (p
 	if err != nil {
 		return nil, err
 	}
-	response, err := c.http().Do(request)
+	response, err := httpClient(c.Transport).Do(request)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -20,6 +22,7 @@ import (
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
 	"orch/internal/dockerlogin"
+	"orch/internal/registryhttp"
 	"orch/playbooks/packages"
 )
 
@@ -42,12 +45,13 @@ func (c *Client) repository(address string) (*remote.Repository, error) {
 	if repo.Reference.Reference != "" {
 		return nil, fmt.Errorf("write the repository without %q: its tags are the versions", repo.Reference.Reference)
 	}
-	host, _, err := net.SplitHostPort(repo.Reference.Host())
-	if err != nil {
-		host = repo.Reference.Host()
-	}
+	host := (&url.URL{Host: repo.Reference.Host()}).Hostname()
 	repo.PlainHTTP = host == "localhost" || net.ParseIP(host).IsLoopback()
-	repo.Client = &auth.Client{Client: c.http(), Cache: auth.NewCache(), Credential: dockerCredential}
+	transport := c.Transport
+	if repo.PlainHTTP && transport == nil {
+		transport = registryhttp.Loopback.Transport(host, http.DefaultTransport.(*http.Transport))
+	}
+	repo.Client = registryhttp.NewClient(httpClient(transport), dockerCredential)
 	return repo, nil
 }
 
