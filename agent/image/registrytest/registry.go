@@ -29,13 +29,14 @@ type Mode int
 
 // The modes of a registry.
 const (
-	Up        Mode = iota
-	PullLimit      // Docker Hub's pull limit: a GET of a manifest returns 429, and a HEAD still works
-	Throttled      // Docker Hub's abuse limit: every request returns 429
-	Slow           // accepts requests and never responds
-	Down           // closes every connection
-	NoDigest       // omits Docker-Content-Digest, so that only a GET reveals a manifest's digest
-	StallOnce      // goes silent halfway through the next blob of more than 1 MiB, and is then Up
+	Up            Mode = iota
+	PullLimit          // Docker Hub's pull limit: a GET of a manifest returns 429, and a HEAD still works
+	Throttled          // Docker Hub's abuse limit: every request returns 429
+	Slow               // accepts requests and never responds
+	Down               // closes every connection
+	NoDigest           // omits Docker-Content-Digest, so that only a GET reveals a manifest's digest
+	StallOnce          // goes silent halfway through the next blob of more than 1 MiB, and is then Up
+	ThrottledOnce      // returns 429 for the next request for a manifest, and is then Up
 )
 
 // Config describes a registry. The zero value is a public registry that speaks plain HTTP.
@@ -158,6 +159,10 @@ func (r *Registry) serveManifest(w http.ResponseWriter, req *http.Request, path 
 	manifest, found := r.find(path)
 	accepts := func(header string) bool { return strings.Contains(header, manifest.MediaType) }
 	switch {
+	case mode == ThrottledOnce:
+		r.SetMode(Up)
+		r.setRetryAfter(w)
+		fail(w, http.StatusTooManyRequests, "TOOMANYREQUESTS", "too many requests")
 	case mode == PullLimit && req.Method == http.MethodGet:
 		r.setRetryAfter(w)
 		fail(w, http.StatusTooManyRequests, "TOOMANYREQUESTS", "You have reached your pull rate limit.")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -71,13 +70,11 @@ func (r *Runtime) CheckTag(ctx context.Context, q *api.TagQuery) *api.TagAnswer 
 	return a
 }
 
-// parseRetryAfter reads a Retry-After header, which has seconds or a date (RFC 9110, section 10.2.3).
+// parseRetryAfter returns how long to leave a registry alone after a 429 with this Retry-After header.
 func parseRetryAfter(header string, now time.Time) time.Duration {
-	wait := defaultRetryAfter
-	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
-		wait = time.Duration(seconds) * time.Second
-	} else if date, err := http.ParseTime(header); err == nil {
-		wait = date.Sub(now)
+	wait, isValid := requestedWait(header, now)
+	if !isValid {
+		return defaultRetryAfter
 	}
 	return min(max(wait, time.Second), maxRetryAfter)
 }

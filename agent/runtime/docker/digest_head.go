@@ -102,7 +102,7 @@ func (rs registries) try(
 	ctx context.Context, endpoints []endpoint, path string, login registry.AuthConfig, use func(repository) error,
 ) (err error) {
 	for _, e := range endpoints {
-		err = rs.tryAt(e, path, login, use)
+		err = rs.tryAt(ctx, e, path, login, use)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -113,14 +113,18 @@ func (rs registries) try(
 	return err
 }
 
-func (rs registries) tryAt(e endpoint, path string, login registry.AuthConfig, use func(repository) error) error {
+func (rs registries) tryAt(
+	ctx context.Context, e endpoint, path string, login registry.AuthConfig, use func(repository) error,
+) error {
 	transport, closeIdle, err := rs.transport(e)
 	if err != nil {
 		return err
 	}
 	defer closeIdle()
 	var credential auth.CredentialFunc
-	if !e.isMirror { // the credentials are for Docker Hub alone
+	// The credentials are for Docker Hub alone, and retries at a mirror would use up the time for asking it.
+	if !e.isMirror {
+		transport = withRetries(ctx, transport)
 		credential = auth.StaticCredential(e.url.Host, auth.Credential{
 			Username: login.Username, Password: login.Password,
 			RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,

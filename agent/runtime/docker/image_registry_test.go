@@ -41,7 +41,8 @@ func newNode(t *testing.T, auth registrytest.Auth) node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := node{t, registrytest.Start(registrytest.Config{Auth: auth}), c, open(t, "images", secrets), t.TempDir()}
+	remote := registrytest.Start(registrytest.Config{Auth: auth, RetryAfter: "60"})
+	n := node{t, remote, c, open(t, "images", secrets), t.TempDir()}
 	t.Setenv("DOCKER_CONFIG", n.config)
 	n.rt.Facts(t.Context()) // as an agent does before its first query
 	t.Cleanup(func() {

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,9 +19,10 @@ import (
 )
 
 const (
-	// maxPullAttempts is how often a pull may stall before it fails.
+	// maxPullAttempts is how often a pull may stall or hit a rate limit before it fails.
 	maxPullAttempts = 3
-	// pullRetryDelay lets Docker drop a stalled download, which the next attempt would join otherwise.
+	// pullRetryDelay lets Docker drop a stalled download, which the next attempt would join otherwise. It is also
+	// the wait after a 429, because Docker doesn't pass on Retry-After.
 	pullRetryDelay = time.Second
 )
 
@@ -30,14 +32,18 @@ func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(str
 	for attempt := 1; ; attempt++ {
 		login, err := r.pullOnce(ctx, stack, ref, func(amount string) { progress(text + amount) })
 		switch {
-		case !errors.Is(err, errStalled):
+		case errors.Is(err, errStalled):
+			text = fmt.Sprintf("pulling %s again after it stalled", ref)
+		case isRateLimit(err):
+			text = fmt.Sprintf("pulling %s again after a rate limit", ref)
+		default:
 			return login, err
-		case attempt == maxPullAttempts:
+		}
+		if attempt == maxPullAttempts {
 			return login, fmt.Errorf("%w; it was tried %d times: check the registry, and this node's connection to it",
 				err, attempt)
 		}
 		r.log.Warn("pulling an image again", "image", ref, "error", err)
-		text = fmt.Sprintf("pulling %s again after it stalled", ref)
 		if !wake.Sleep(ctx, pullRetryDelay) {
 			return login, ctx.Err()
 		}
@@ -89,10 +95,20 @@ func (r *Runtime) explainPull(err error, login login) error {
 	return err
 }
 
+// streamError is the part of a message in Docker's response to a pull or a load that reports a failure.
+type streamError struct {
+	ErrorDetail struct{ Message string }
+	Error       string // deprecated since version 1.48 of the API
+}
+
+// failure returns the text of the error, or "" if the message reports none.
+func (e streamError) failure() string { return cmp.Or(e.ErrorDetail.Message, e.Error) }
+
 // pullMessage is a message in Docker's response to a pull.
 type pullMessage struct {
-	ID, Status, Error string
-	ProgressDetail    struct{ Current, Total int64 }
+	streamError
+	ID, Status     string
+	ProgressDetail struct{ Current, Total int64 }
 }
 
 // readPull passes all of Docker's messages to note, and reports the download's progress at most twice a second.
@@ -109,8 +125,8 @@ func readPull(body io.Reader, note func(pullMessage), progress func(amount strin
 		}
 		note(m)
 		switch {
-		case m.Error != "":
-			return errors.New(m.Error)
+		case m.failure() != "":
+			return errors.New(m.failure())
 		case m.Status == "Downloading" && m.ProgressDetail.Total > 0:
 			layers[m.ID] = amount{m.ProgressDetail.Current, m.ProgressDetail.Total}
 		case m.Status == "Download complete":

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	cerrdefs "github.com/containerd/errdefs"
+
 	"orch/internal/lazyregexp"
 )
 
@@ -16,6 +18,18 @@ var refusalWords = lazyregexp.New(`pull access denied|no basic auth credentials|
 // isRefusal reports whether a registry has refused access, to Docker or to the agent.
 func isRefusal(err error) bool {
 	return isDenied(err) || refusalWords.MatchString(err.Error())
+}
+
+// rateLimitWords matches a 429 in the words of Docker's classic image store, and in those of containerd.
+var rateLimitWords = lazyregexp.New(`toomanyrequests: |429 Too Many Requests`)
+
+// isRateLimit reports whether a pull has failed at a registry's rate limit. err may be nil. The containerd store may
+// only keep the error's class (github.com/moby/moby, daemon/containerd/registry_errors.go).
+func isRateLimit(err error) bool {
+	if err == nil {
+		return false
+	}
+	return cerrdefs.IsResourceExhausted(err) || rateLimitWords.MatchString(err.Error())
 }
 
 // isUnknownManifest reports whether a pull has failed because the registry lacks the image. err may be nil. Docker also

@@ -60,7 +60,7 @@ func TestCheckLogin(t *testing.T) {
 	right := &api.RegistryCredential{Username: registrytest.User, Password: registrytest.Password}
 	wrong := &api.RegistryCredential{Username: registrytest.User, Password: "hunter2"}
 	for _, auth := range []registrytest.Auth{registrytest.Basic, registrytest.Token, registrytest.GHCR} {
-		remote := registrytest.Start(registrytest.Config{Auth: auth})
+		remote := registrytest.Start(registrytest.Config{Auth: auth, RetryAfter: "60"})
 		defer remote.Close()
 		check := func(c *api.RegistryCredential) *api.RegistryLoginCheck {
 			return r.CheckLogin(t.Context(), &api.RegistryLoginQuery{Host: remote.Host, Credential: c})

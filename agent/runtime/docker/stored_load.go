@@ -96,18 +96,16 @@ func (s *imageStore) Load(ctx context.Context, tag string, archive io.Reader) er
 func readLoad(body io.Reader) error {
 	for dec := json.NewDecoder(body); ; {
 		var m struct {
-			Stream, Error string
-			ErrorDetail   struct{ Message string }
+			streamError
+			Stream string
 		}
 		switch err := dec.Decode(&m); {
 		case err == io.EOF:
 			return nil
 		case err != nil:
 			return task.OfHost(fmt.Errorf("cannot read Docker's response: %w", err))
-		case m.ErrorDetail.Message != "":
-			return errors.New(m.ErrorDetail.Message)
-		case m.Error != "":
-			return errors.New(m.Error)
+		case m.failure() != "":
+			return errors.New(m.failure())
 		case strings.HasPrefix(m.Stream, "Error unpacking image"):
 			return errors.New(strings.TrimSpace(m.Stream))
 		}
