@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -39,7 +40,8 @@ type registries struct {
 func newRegistries(info system.Info) registries {
 	dir := "/etc/docker/certs.d"
 	if slices.Contains(info.SecurityOptions, "name=rootless") {
-		dir = filepath.Join(dockerlogin.HomeDir(), ".config", "docker", "certs.d")
+		configHome := cmp.Or(os.Getenv("XDG_CONFIG_HOME"), filepath.Join(dockerlogin.HomeDir(), ".config"))
+		dir = filepath.Join(configHome, "docker", "certs.d")
 	}
 	return registries{info, dir}
 }

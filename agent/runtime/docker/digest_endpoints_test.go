@@ -126,6 +126,16 @@ func TestCertificatesOfDocker(t *testing.T) {
 	}
 }
 
+func TestCertificatesOfRootlessDocker(t *testing.T) {
+	t.Setenv("HOME", "/u")
+	for configHome, want := range map[string]string{"": "/u/.config/docker/certs.d", "/c": "/c/docker/certs.d"} {
+		t.Setenv("XDG_CONFIG_HOME", configHome)
+		if got := newRegistries(system.Info{SecurityOptions: []string{"name=rootless"}}).certsDir; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func TestProxyOfDocker(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "")
 	t.Setenv("https_proxy", "")
