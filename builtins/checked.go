@@ -217,10 +217,11 @@ func checkCapability(s string) error {
 }
 
 func checkDevice(s string) error {
-	if strings.HasPrefix(s, "/") || strings.Contains(s, "=") { // = is part of the names of CDI devices
+	if strings.HasPrefix(s, "/") || api.IsCDIDevice(s) {
 		return nil
 	}
-	return hinted{fmt.Sprintf(` must be such as "/dev/dri" or "/dev/a:/dev/b:rw", not %q`, s), ""}
+	const examples = `"/dev/dri", "/dev/a:/dev/b:rw" or "nvidia.com/gpu=all"`
+	return hinted{fmt.Sprintf(` must be such as %s, not %q`, examples, s), ""}
 }
 
 func checkEnv(name string) error {

@@ -75,7 +75,8 @@ var taskParams = []Param{
 			"zombies behind if the program doesn't reap its children."},
 	{Name: "cap_add", Kind: list(capabilityKind), Default: "[]", Doc: "Linux capabilities to add."},
 	{Name: "cap_drop", Kind: list(capabilityKind), Default: "[]", Doc: "Linux capabilities to drop."},
-	{Name: "devices", Kind: list(deviceKind), Default: "[]", Doc: `Host devices: "/dev/a[:/dev/b[:rwm]]".`},
+	{Name: "devices", Kind: list(deviceKind), Default: "[]",
+		Doc: `Host devices as "/dev/a[:/dev/b][:rwm]", or CDI devices such as "nvidia.com/gpu=all".`},
 	{Name: "gpus", Kind: gpusKind, Default: "None",
 		Doc: `"all": use all of the node's GPUs, shared with other tasks. A number: reserve that many GPUs on the ` +
 			"node."},

@@ -24,8 +24,8 @@ func WhyExclusive(t *api.TaskSpec) string {
 		}
 	}
 	for _, d := range t.GetDevices() {
-		if host, _, _ := strings.Cut(d, ":"); !isShareable(host) {
-			return "it uses device " + host
+		if source := api.DeviceSource(d); !isShareable(source) {
+			return "it uses device " + source
 		}
 	}
 	return ""

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"orch/engine/api"
 )
 
 // resourceOrder is the order of the arguments of resources().
@@ -127,7 +129,8 @@ func (im *importer) readDevices(s *service, at []string, v any) {
 			device = scalar(m["source"])
 			target := scalar(m["target"])
 			permissions := scalar(m["permissions"])
-			if permissions == "rwm" { // the default
+			// Leave out the default. A CDI device has its own permissions, and Compose ignores these.
+			if permissions == "rwm" || (target == device && api.IsCDIDevice(im.valueOf(device))) {
 				permissions = ""
 			}
 			if target != "" && (target != device || permissions != "") {

@@ -136,33 +136,6 @@ func parseUlimit(text string) (int64, error) {
 	return strconv.ParseInt(text, 10, 64)
 }
 
-func addDevices(q *request, t *task.Task) error {
-	for _, d := range t.Spec.Devices {
-		parts := strings.Split(d, ":")
-		m := container.DeviceMapping{PathOnHost: parts[0], PathInContainer: parts[0], CgroupPermissions: "rwm"}
-		switch {
-		case len(parts) > 3:
-			return fmt.Errorf("bad device %q: want /dev/a[:/dev/b[:rwm]]", d)
-		case len(parts) == 3:
-			m.PathInContainer, m.CgroupPermissions = parts[1], parts[2]
-		case len(parts) == 2:
-			m.PathInContainer = parts[1]
-		}
-		q.host.Devices = append(q.host.Devices, m)
-	}
-	if g := t.Spec.Gpus; g != "" {
-		count := -1 // Docker's value for all GPUs
-		if g != "all" {
-			var err error
-			if count, err = strconv.Atoi(g); err != nil || count < 1 {
-				return fmt.Errorf("bad gpus %q: want \"all\" or a count", g)
-			}
-		}
-		q.host.DeviceRequests = []container.DeviceRequest{{Count: count, Capabilities: [][]string{{"gpu"}}}}
-	}
-	return nil
-}
-
 // addSecurity passes security options on; a seccomp profile is a file on
 // this node, whose content is what the daemon wants.
 func addSecurity(q *request, t *task.Task) error {

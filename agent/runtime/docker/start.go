@@ -63,7 +63,7 @@ func (r *Runtime) start(ctx context.Context, t *task.Task) (task.Observed, error
 		err = r.docker().ContainerStart(ctx, id, container.StartOptions{})
 	}
 	if err != nil {
-		err = networkError(r.plain(err))
+		err = explainCDI(networkError(r.plain(err)))
 		return task.Observed{}, fmt.Errorf("cannot start task %q: %w", t.ID, r.explainPorts(ctx, t, err))
 	}
 	o, err := r.Inspect(ctx, t.ID)

@@ -51,7 +51,7 @@ var Kinds = []Kind{
 	{"host-pid", "", "share a node's PID namespace", nil, nil},
 	{"host-ipc", "", "share a node's IPC namespace", nil, nil},
 	{"cap", "NAME", "add this Linux capability", parseCapability, coversCapability},
-	{"device", "PATH", "use this device of a node, or one below it", parsePath, coversPath},
+	{"device", "PATH", "use this device of a node, one below it, or this CDI device", parseDevice, coversPath},
 	{"gpu", "", "use GPUs", nil, nil},
 	{"security-opt", "OPTION", "set this security_opt", nil, nil},
 	{"sysctl", "NAME", "set this kernel parameter", nil, coversName},

@@ -92,7 +92,7 @@ func (f *finder) scanPrivileges(t *api.TaskSpec) {
 		}
 	}
 	for _, device := range t.Devices {
-		source, _, _ := strings.Cut(device, ":")
+		source := api.DeviceSource(device)
 		f.add(currentOrigin, "device:"+source, "uses the node's device %q", source)
 	}
 	if t.Gpus != "" {

@@ -83,6 +83,8 @@ func TestReaches(t *testing.T) {
 		{task(`mounts {type: "npipe"} pid: "container:x"`), "- -"},
 		{task(`devices: "/dev/fuse:/dev/x:r" gpus: "1" ulimits {key: "rtprio"} dns: "192.0.2.53"`),
 			"device:/dev/fuse gpu ulimit:rtprio dns:192.0.2.53"},
+		{task(`devices: "nvidia.com/gpu=all" devices: "nvidia.com/gpu=0:1"`),
+			"device:nvidia.com/gpu=all device:nvidia.com/gpu=0:1"},
 		{task(`log {driver: "splunk"` + option("splunk-token", "t") + option("splunk-url", "http://l.test") + `}`),
 			"log-driver:splunk log-option:splunk-token log-option:splunk-url=http://l.test"},
 		{task(`sidecars {task {privileged: true env {key: "U" value: "${orch:url:http:b/web:80}"}}}`),

@@ -40,6 +40,13 @@ func parsePath(p string) (string, error) {
 	return path.Clean(p), nil
 }
 
+func parseDevice(device string) (string, error) {
+	if api.IsCDIDevice(device) {
+		return device, nil
+	}
+	return parsePath(device)
+}
+
 // coversPath lets a folder stand for all paths below it.
 func coversPath(granted, needed string) bool {
 	if granted == "/" && path.IsAbs(needed) {
