@@ -23,9 +23,9 @@ func examineLimits(n *api.Node, add func(Finding)) {
 
 // describeHostLimit returns what a limit counts, and the next step.
 func describeHostLimit(l *api.Limit) (what, advice string) {
+	const persist = ", and keep that in /etc/sysctl.d"
 	raise := func(setting string) string {
-		return fmt.Sprintf("on its host, raise the limit with `sysctl -w %s=%d`, and keep that in /etc/sysctl.d",
-			setting, 2*l.Max)
+		return fmt.Sprintf("on its host, raise the limit with `sysctl -w %s=%d`", setting, 2*l.Max) + persist
 	}
 	const findThreads = "; `ps -eo nlwp,pid,comm --sort=-nlwp` shows what has the most threads"
 	switch l.Resource {
@@ -34,12 +34,14 @@ func describeHostLimit(l *api.Limit) (what, advice string) {
 	case api.LimitProcessIDs:
 		// The kernel refuses more than 4,194,304, which is the default with systemd.
 		return fmt.Sprintf("its %d ids for processes and threads", l.Max),
-			"on its host, raise kernel.pid_max with `sysctl`, up to 4194304" + findThreads
+			"on its host, raise kernel.pid_max with `sysctl`, up to 4194304" + persist + findThreads
 	case api.LimitThreads:
 		return fmt.Sprintf("its %d threads", l.Max), raise("kernel.threads-max") + findThreads
 	case api.LimitConnections:
+		// At boot, sysctl.d is applied before Docker loads the module, and the setting doesn't exist without it.
+		const loadModule = "; for that to apply at boot, also add nf_conntrack to a .conf file in /etc/modules-load.d"
 		return fmt.Sprintf("the %d entries of its connection tracking table, without which new connections are dropped",
-			l.Max), raise("net.netfilter.nf_conntrack_max")
+			l.Max), raise("net.netfilter.nf_conntrack_max") + loadModule
 	case api.LimitInotifyInstances:
 		return fmt.Sprintf("the %d inotify instances of orch's user, which programs need to watch files", l.Max),
 			raise("fs.inotify.max_user_instances")
@@ -49,7 +51,7 @@ func describeHostLimit(l *api.Limit) (what, advice string) {
 	case api.LimitLocalPorts:
 		return fmt.Sprintf("its %d local ports for connections to %s", l.Max, l.Of),
 			"on its host, `ss -tanp dst " + l.Of + "` shows them; make the program reuse its connections, " +
-				"or widen net.ipv4.ip_local_port_range with `sysctl`"
+				"or widen net.ipv4.ip_local_port_range with `sysctl`" + persist
 	case api.LimitTmpfsBytes:
 		return fmt.Sprintf("the %s of %s, which is in memory", bytesize.Format(l.Max), l.Of),
 			fmt.Sprintf("on its host, delete files there, or run `mount -o remount,size=%d %s`", 2*l.Max, l.Of)
