@@ -1,11 +1,13 @@
 package usage
 
 import (
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 )
 
 // group is the cgroup that a task has to itself: one folder with cgroups version 2, one for each controller with
@@ -15,19 +17,23 @@ type group struct {
 	folders map[string]string // version 1, by controller
 }
 
-// groupOf returns the cgroup whose path contains name, of those that a process is in, or nil if no path does. root is
-// the mount point of the cgroup file systems.
+// groupOf returns the cgroup whose folder has name in its name, of those that a process is in or below, or nil if there
+// is none. root is the mount point of the cgroup file systems.
 func groupOf(all []procfs.Cgroup, root, name string) *group {
 	g := &group{folders: map[string]string{}}
 	for _, c := range all {
-		if name == "" || !strings.Contains(c.Path, name) {
+		before, after, isFound := strings.Cut(c.Path, name)
+		if name == "" || !isFound {
 			continue
 		}
+		// A task that runs systemd or Docker moves its first process into a nested cgroup, such as init.scope.
+		suffix, _, _ := strings.Cut(after, "/")
+		path := before + name + suffix
 		for _, controller := range c.Controllers {
-			g.folders[controller] = filepath.Join(root, controller, c.Path)
+			g.folders[controller] = filepath.Join(root, controller, path)
 		}
 		if c.HierarchyID == 0 {
-			g.unified = filepath.Join(root, c.Path)
+			g.unified = filepath.Join(root, path)
 		}
 	}
 	switch {
@@ -50,16 +56,44 @@ func (g *group) read(buf []byte, unified, controller, file string) ([]byte, erro
 	return readFile(g.folders[controller]+"/"+file, buf)
 }
 
-// processes returns the ids of the processes.
-func (g *group) processes(buf []byte) (pids []string, err error) {
-	err = errMissing
+// processes returns the ids of the processes, including those in nested cgroups.
+func (g *group) processes(buf []byte) ([]string, error) {
+	if g.unified != "" {
+		return processesIn(g.unified, buf)
+	}
 	for _, controller := range []string{"pids", "memory", "cpu"} { // all have the same processes
-		var text []byte
-		if text, err = g.read(buf, "cgroup.procs", controller, "cgroup.procs"); err == nil {
-			return strings.Fields(string(text)), nil
+		if g.folders[controller] == "" {
+			continue
+		}
+		if pids, err := processesIn(g.folders[controller], buf); err == nil {
+			return pids, nil
 		}
 	}
-	return nil, err
+	return nil, errMissing
+}
+
+// processesIn returns the processes in the folder of a cgroup and in all folders below it. Unlike the counters,
+// cgroup.procs doesn't include nested cgroups.
+func processesIn(folder string, buf []byte) ([]string, error) {
+	text, err := readFile(folder+"/cgroup.procs", buf)
+	if err != nil {
+		return nil, err
+	}
+	pids := strings.Fields(string(text))
+
+	// Few cgroups have nested ones, and a list of their many files is slow. A folder without folders has two links.
+	var stat unix.Stat_t
+	if err := unix.Stat(folder, &stat); err == nil && stat.Nlink == 2 {
+		return pids, nil
+	}
+	entries, _ := os.ReadDir(folder) // A cgroup may be removed at any time.
+	for _, entry := range entries {
+		if entry.IsDir() {
+			nested, _ := processesIn(folder+"/"+entry.Name(), buf)
+			pids = append(pids, nested...)
+		}
+	}
+	return pids, nil
 }
 
 // cpu returns the CPU time in seconds.
@@ -118,24 +152,4 @@ func (g *group) memory(buf []byte) (used, anonymous uint64, err error) {
 	private, _ := stat("anon", "total_rss") // a line that an old kernel lacks counts nothing
 	shared, _ := stat("shmem", "total_shmem")
 	return used - min(inactive, used), private + shared, err
-}
-
-// disk returns the bytes that were read from and written to block devices. With version 1, which doesn't know who wrote
-// a page of the page cache, it fails.
-func (g *group) disk(buf []byte) (read, written uint64, err error) {
-	text, err := g.read(buf, "io.stat", "", "")
-	if err != nil {
-		return 0, 0, err
-	}
-	for word := range strings.FieldsSeq(string(text)) { // "259:0 rbytes=4096 wbytes=0 rios=1"
-		switch name, value, _ := strings.Cut(word, "="); name {
-		case "rbytes":
-			n, _ := number([]byte(value))
-			read += n
-		case "wbytes":
-			n, _ := number([]byte(value))
-			written += n
-		}
-	}
-	return read, written, nil
 }

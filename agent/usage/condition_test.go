@@ -40,7 +40,7 @@ func TestCondition(t *testing.T) {
 			require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, path)), 0o755))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, path), []byte(text), 0o644))
 		}
-		r, err := open(filepath.Join(dir, "proc"), filepath.Join(dir, "cgroup"))
+		r, err := open(filepath.Join(dir, "proc"), filepath.Join(dir, "cgroup"), filepath.Join(dir, "block"))
 		require.NoError(t, err)
 		conditions := Conditions{Reader: r}
 		for range 2 { // the second time, it knows the cgroup

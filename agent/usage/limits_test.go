@@ -30,7 +30,7 @@ func newFakeKernel(t *testing.T) *fakeKernel {
 	k.write("proc/loadavg", "0.20 0.18 0.12 1/500 11206\n")
 	k.write("cgroup/c/cgroup.procs", "7\n")
 	k.run()
-	r, err := open(k.dir+"/proc", k.dir+"/cgroup")
+	r, err := open(k.dir+"/proc", k.dir+"/cgroup", k.dir+"/block")
 	require.NoError(t, err)
 	k.limits = &Limits{Reader: r, InNamespace: func(_ string, do func() error) error { return do() }}
 	return k

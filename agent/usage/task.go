@@ -14,6 +14,7 @@ import (
 type reading struct {
 	*Reader
 	children func() map[int][]procfs.ProcStat // by parent; read once, for the first task that needs it
+	layers   func() deviceLayers              // likewise
 }
 
 // locate returns the cgroup that processes have to themselves, or nil, and whether they run on this host.
@@ -79,14 +80,22 @@ func (r *reading) readCgroup(p *part, buf []byte) *api.TaskUsage {
 			u.Memory += r.memory(pid, buf)
 		}
 	}
-	if u.DiskRead, u.DiskWritten, err = p.group.disk(buf); err != nil {
-		for _, pid := range pids {
-			read, written := r.disk(pid, buf)
-			u.DiskRead += read
-			u.DiskWritten += written
-		}
-	}
+	disk := r.diskOf(p.group, pids, buf)
+	u.DiskRead = disk.read
+	u.DiskWritten = disk.written
 	return u
+}
+
+// diskOf returns the disk traffic of a cgroup, or the sum over its processes if it doesn't count that.
+func (r *reading) diskOf(g *group, pids []string, buf []byte) (sum diskTraffic) {
+	if byDevice, err := g.disk(buf); err == nil {
+		return r.layers().total(byDevice)
+	}
+	for _, pid := range pids {
+		read, written := r.disk(pid, buf)
+		sum = sum.plus(diskTraffic{read, written})
+	}
+	return sum
 }
 
 // network returns what was sent and received in the network namespace of a process, or nil if that has ended.

@@ -19,6 +19,7 @@ type Reader struct {
 	proc    procfs.FS
 	path    string // of proc
 	cgroups string // mount point of the cgroup file systems
+	block   string // the folder of sysfs that has the block devices by their numbers
 
 	mu   sync.Mutex          // held by Tasks
 	last map[string]*history // by task id
@@ -40,14 +41,16 @@ type part struct {
 }
 
 // New returns a Reader of this host.
-func New() (*Reader, error) { return open(procfs.DefaultMountPoint, "/sys/fs/cgroup") }
+func New() (*Reader, error) {
+	return open(procfs.DefaultMountPoint, "/sys/fs/cgroup", "/sys/dev/block")
+}
 
-func open(proc, cgroups string) (*Reader, error) {
+func open(proc, cgroups, block string) (*Reader, error) {
 	fs, err := procfs.NewFS(proc)
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{proc: fs, path: proc, cgroups: cgroups, last: map[string]*history{}}, nil
+	return &Reader{proc: fs, path: proc, cgroups: cgroups, block: block, last: map[string]*history{}}, nil
 }
 
 // Tasks returns what tasks use, given by id with the processes of all their parts. It leaves out those whose processes
@@ -82,7 +85,7 @@ func (r *Reader) Tasks(all map[string][]task.Processes) []*api.TaskUsage {
 
 // readAll sets the usage of the parts, which it divides among one goroutine for each core.
 func (r *Reader) readAll(parts []*part) {
-	reading := &reading{Reader: r, children: sync.OnceValue(r.children)}
+	reading := &reading{Reader: r, children: sync.OnceValue(r.children), layers: sync.OnceValue(r.deviceLayers)}
 	var work sync.WaitGroup
 	readers := runtime.GOMAXPROCS(0)
 	for first := range readers {

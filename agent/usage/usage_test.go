@@ -29,7 +29,7 @@ func recorded(t *testing.T, archive string) (*Reader, string) {
 			t.Fatal(err)
 		}
 	}
-	r, err := open(filepath.Join(dir, "proc"), filepath.Join(dir, "cgroup"))
+	r, err := open(filepath.Join(dir, "proc"), filepath.Join(dir, "cgroup"), filepath.Join(dir, "block"))
 	if err != nil {
 		t.Fatal(err)
 	}
