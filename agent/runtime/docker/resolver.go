@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"bufio"
 	"os"
 	"slices"
 	"strings"
@@ -32,7 +31,8 @@ func (r *Runtime) withResolver(t *task.Task) *task.Task {
 	if gateway == "" || hasPath(t, resolvConf) {
 		return t
 	}
-	text := "nameserver " + gateway + "\n" + searchDomains(t.Spec.DnsSearch) + "options ndots:0\n"
+	host, _ := os.ReadFile(resolvConf) // A host without that file has no search domains.
+	text := "nameserver " + gateway + "\n" + searchLine(t.Spec.DnsSearch, string(host)) + "options ndots:0\n"
 	return withFile(t, &api.TaskFile{Name: "resolv.conf", Path: resolvConf, Mode: 0o444, Content: []byte(text)})
 }
 
@@ -48,21 +48,30 @@ func withFile(t *task.Task, f *api.TaskFile) *task.Task {
 	return &all
 }
 
-// searchDomains returns the "search" line for a task's own domains or, without any, that of the host's resolv.conf. It
-// is "" if that has none.
-func searchDomains(own []string) (line string) {
-	if len(own) > 0 {
-		return "search " + strings.Join(own, " ") + "\n"
+// searchLine returns the "search" line for a task's own domains or, without any, for those in the text of the host's
+// resolv.conf. It is "" if there are none.
+func searchLine(own []string, host string) string {
+	domains := slices.Clone(own)
+	if len(domains) == 0 {
+		domains = searchDomains(host)
 	}
-	file, err := os.Open(resolvConf)
-	if err != nil {
+	// "." means that there are none, and systemd-resolved writes that. Docker removes it too, because some resolvers,
+	// such as uClibc's, then find no name at all.
+	domains = slices.DeleteFunc(domains, func(domain string) bool { return domain == "." })
+	if len(domains) == 0 {
 		return ""
 	}
-	defer file.Close()
-	for lines := bufio.NewScanner(file); lines.Scan(); {
-		if text := strings.TrimSpace(lines.Text()); strings.HasPrefix(text, "search ") {
-			line = text + "\n"
+	return "search " + strings.Join(domains, " ") + "\n"
+}
+
+// searchDomains returns the search domains in the text of a resolv.conf. The last line with any counts, and "domain" is
+// an older name for "search" (resolv.conf(5)).
+func searchDomains(text string) (domains []string) {
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if len(fields) > 1 && (fields[0] == "search" || fields[0] == "domain") {
+			domains = fields[1:]
 		}
 	}
-	return line
+	return domains
 }
