@@ -47,27 +47,59 @@ type body struct {
 // control matches line breaks, other control characters, and those that reorder text.
 var control = lazyregexp.New(`[\p{Cc}\x{61c}\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}\p{Zl}\p{Zp}]+`)
 
-// markdown matches a code span, such as a command in orch's advice, or else a character that Discord interprets.
-var markdown = lazyregexp.New("`[^`]+`|[][()<>*_~|`\\\\]|^[#-]")
+// codeSpan is the pattern of a code span, such as a command in orch's advice, with the punctuation around it. It only
+// counts between spaces: inside a word or a URL, a chat may not take it for code, and would format its content.
+const codeSpan = "[(\"]*`[^`]+`[).,;:!?\"]*(?: |$)"
 
-// escape returns a field of an event as one line that a chat doesn't interpret, except for its code spans. Slack would
-// show backslashes, so its format only breaks the links that Mattermost would render.
+var (
+	// word matches a code span or any other word with the space after it, or a further space.
+	word = lazyregexp.New(codeSpan + "|[^ ]+ ?| ")
+	// codeWord matches a word that is a code span.
+	codeWord = lazyregexp.New("^" + codeSpan + "$")
+	// discordMarkup matches a character that Discord interprets.
+	discordMarkup = lazyregexp.New("[][()<>*_~|`\\\\]|^[#-]")
+	// slackMarkup matches what Slack or Mattermost interpret in a word. Slack also takes the full-width forms for
+	// markup, and neither formats an underscore between letters.
+	slackMarkup = lazyregexp.New("[*~`＊＿｀]" + `|\b_|_\b|\\[[:punct:]]`)
+	// blockMarkup matches the start of a heading, a list or a quotation.
+	blockMarkup = lazyregexp.New(`^[#>＞-]`)
+)
+
+// escape returns a field of an event as one line that a chat doesn't interpret, except for its code spans.
 func escape(format, text string) string {
 	if format != api.FormatSlack && format != api.FormatDiscord {
 		return text
 	}
 	text = strings.TrimSpace(control.ReplaceAllString(text, " "))
-	if format == api.FormatDiscord {
-		text = markdown.ReplaceAllStringFunc(text, func(found string) string {
-			if len(found) > 1 { // a code span
-				return found
-			}
-			return `\` + found
-		})
+	var escaped strings.Builder
+	for _, w := range word.FindAllString(text, -1) {
+		startsBlock := escaped.Len() == 0 && blockMarkup.MatchString(w)
+		switch {
+		case codeWord.MatchString(w):
+			escaped.WriteString(w)
+		case format == api.FormatDiscord:
+			escaped.WriteString(discordMarkup.ReplaceAllString(w, `\$0`))
+		case startsBlock || slackMarkup.MatchString(w):
+			escaped.WriteString(asCode(w))
+		default:
+			escaped.WriteString(w)
+		}
 	}
 	// A zero-width space breaks a link of the form [text](url). This also applies in code spans, because a chat may
 	// disagree about where they end.
-	return strings.ReplaceAll(text, "](", "]\u200b(")
+	return strings.ReplaceAll(escaped.String(), "](", "]\u200b(")
+}
+
+// asCode returns a word as a code span, in which neither Slack nor Mattermost format anything. Slack has no escape
+// character, and "mrkdwn": false would also turn off the template's markup, and has no effect on Mattermost. A backtick
+// would end the span, so it becomes a similar character.
+func asCode(w string) string {
+	w, hasSpace := strings.CutSuffix(w, " ")
+	code := "`" + strings.NewReplacer("`", "ˋ", "｀", "ˋ").Replace(w) + "`"
+	if hasSpace {
+		return code + " "
+	}
+	return code
 }
 
 // maxDiscordText is the number of characters that Discord accepts in a message.

@@ -51,7 +51,7 @@ func TestMentionsStayText(t *testing.T) {
 			}
 			assert.Empty(t, double.notified)
 			require.Len(t, double.shown, 3)
-			assert.Equal(t, mentions, strings.ReplaceAll(double.shown[0], "\u200b", ""))
+			assert.Equal(t, mentions, strings.NewReplacer("\u200b", "", "`", "").Replace(double.shown[0]))
 			assert.Equal(t, copied, double.shown[1], "what people copy has no invisible characters")
 		})
 	}
@@ -75,12 +75,18 @@ func TestSourceIsNoMarkdown(t *testing.T) {
 func TestEventsAreTextInChats(t *testing.T) {
 	for _, c := range []struct{ message, discord, slack string }{
 		{"[Log in](http://x.test)", `\[Log in\]\(http://x.test\)`, "[Log in]\u200b(http://x.test)"},
-		{"a\x1b[1mb\x00c\u202ed\r\n# e", `a \[1mb c d # e`, "a [1mb c d # e"},
-		{"# big", `\# big`, "# big"},
-		{"run `orch ps a_b`, *now*", "run `orch ps a_b`, \\*now\\*", "run `orch ps a_b`, *now*"},
-		{"one ` _tick_", "one \\` \\_tick\\_", "one ` _tick_"},
+		{"a\x1b[1mb\x00c\u202ed\r\n# e", `a \[1mb c d \# e`, "a [1mb c d # e"},
+		{"# big", `\# big`, "`#` big"},
+		{"> quoted", `\> quoted`, "`&gt;` quoted"},
+		{"run `orch ps a_b`, *now*", "run `orch ps a_b`, \\*now\\*", "run `orch ps a_b`, `*now*`"},
+		{"(see `ls *.a *.b`).", "\\(see `ls *.a *.b`).", "(see `ls *.a *.b`)."},
+		{"one ` _tick_", "one \\` \\_tick\\_", "one `ˋ` `_tick_`"},
+		{"in __init__.py, ~a b~", `in \_\_init\_\_.py, \~a b\~`, "in `__init__.py,` `~a` `b~`"},
+		{"2*3*4 max_open_files", `2\*3\*4 max\_open\_files`, "`2*3*4` max_open_files"},
+		{`C:\.cache`, `C:\\.cache`, "`C:\\.cache`"},
 		// The URL takes the first backtick, so what follows is not code.
-		{"http://a` [x](u) `", "http://a` [x]\u200b(u) `", "http://a` [x]\u200b(u) `"},
+		{"http://a` *x* `", "http://a\\` \\*x\\* \\`", "`http://aˋ` `*x*` `ˋ`"},
+		{"`[x](u)`", "`[x]\u200b(u)`", "`[x]\u200b(u)`"},
 	} {
 		for format, want := range map[string]string{api.FormatDiscord: c.discord, api.FormatSlack: c.slack} {
 			var m message
