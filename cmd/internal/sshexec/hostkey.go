@@ -98,6 +98,11 @@ func (v *verifier) check(_ string, remote net.Addr, key ssh.PublicKey) error {
 			"someone may be intercepting the connection; if the host was reinstalled, `ssh-keygen -R %s` "+
 			"removes the old key",
 			v.t.address(), fingerprint, strings.Join(v.t.existingKnownHosts(), ", "), name)}
+	case knownhosts.IsHostUnknown(err) && len(v.db.unsupported) > 0:
+		// The host is known, so its key isn't new. This is no keyError, so that the system's ssh tries and says why.
+		line := v.db.unsupported[0]
+		return fmt.Errorf("%s: the key for %s has the type %s, which needs a system ssh that supports it",
+			line.place, knownhosts.Normalize(v.name), line.keyType)
 	case knownhosts.IsHostUnknown(err) && (v.keys.acceptNew || v.t.acceptNew):
 		if err := v.add(key); err != nil {
 			return err
@@ -169,6 +174,8 @@ func (t *target) existingKnownHosts() []string {
 // kind returns the part of sshd's file names that stands for a key's type.
 func kind(key ssh.PublicKey) string {
 	switch t := key.Type(); {
+	case strings.HasPrefix(t, "ssh-mldsa"):
+		return strings.ReplaceAll(strings.TrimPrefix(t, "ssh-"), "-", "_")
 	case strings.Contains(t, "ed25519"):
 		return "ed25519"
 	case strings.HasPrefix(t, "ecdsa"):

@@ -1,6 +1,7 @@
 package sshexec
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"slices"
@@ -10,10 +11,17 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// knownHosts holds the valid lines of the known_hosts files, and the damaged lines that name one host.
+// knownHosts holds the lines of the known_hosts files that the library can use, and those others that name one host.
 type knownHosts struct {
 	*knownhosts.HostKeyDB
-	damaged []damagedLine
+	damaged     []damagedLine
+	unsupported []unsupportedLine
+}
+
+// unsupportedLine has an unsupportedKey of the host, or of its certificate authority.
+type unsupportedLine struct {
+	place   string // file:line
+	keyType string
 }
 
 type damagedLine struct {
@@ -21,11 +29,11 @@ type damagedLine struct {
 	revokes bool
 }
 
-// placeholderKey is a well-formed key. It completes a damaged line, so that its host patterns can be matched.
+// placeholderKey is a well-formed key. It stands in for a line's own, so that its host patterns can be matched.
 const placeholderKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 
-// readKnownHosts reads known_hosts files for a host, given as host:port. Like OpenSSH, the library skips damaged lines,
-// but it doesn't say which.
+// readKnownHosts reads known_hosts files for a host, given as host:port. Like OpenSSH, the library skips the lines that
+// are damaged or have a type of key that it doesn't know, but it doesn't say which.
 func readKnownHosts(files []string, host string) (*knownHosts, error) {
 	known := &knownHosts{}
 	var all []string
@@ -42,17 +50,25 @@ func readKnownHosts(files []string, host string) (*knownHosts, error) {
 			if at < 0 || strings.HasPrefix(fields[0], "#") {
 				continue
 			}
-			isIntact := at <= 1 && isKey(fields[at+1:])
-			if isIntact {
+			key := parseKey(fields[at+1:])
+			isIntact := at <= 1 && key != nil
+			_, isUnsupported := key.(unsupportedKey)
+			if isIntact && !isUnsupported {
 				continue
 			}
 			db, err := parseLines(fields[at] + " " + placeholderKey)
 			if err != nil {
 				return nil, err
 			}
-			if len(db.HostKeys(host)) > 0 {
-				place := fmt.Sprintf("%s:%d", file, i+1)
-				known.damaged = append(known.damaged, damagedLine{place, fields[0] == "@revoked"})
+			if len(db.HostKeys(host)) == 0 {
+				continue
+			}
+			place := fmt.Sprintf("%s:%d", file, i+1)
+			revokes := fields[0] == "@revoked"
+			if !isIntact {
+				known.damaged = append(known.damaged, damagedLine{place, revokes})
+			} else if !revokes { // A client that doesn't know a key's type can't accept that key anyway.
+				known.unsupported = append(known.unsupported, unsupportedLine{place, key.Type()})
 			}
 		}
 	}
@@ -63,13 +79,50 @@ func readKnownHosts(files []string, host string) (*knownHosts, error) {
 	return known, err
 }
 
-// isKey reports whether fields start with the type of a public key, and a key of that type.
-func isKey(fields []string) bool {
+// parseKey returns the public key in fields that start with its type and its base64 form, or nil if they are damaged.
+func parseKey(fields []string) ssh.PublicKey {
 	if len(fields) < 2 {
-		return false
+		return nil
 	}
-	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(fields[0] + " " + fields[1]))
-	return err == nil && key.Type() == fields[0]
+	blob, err := base64.StdEncoding.DecodeString(fields[1])
+	if err != nil {
+		return nil
+	}
+	var header struct { // Every key starts with its type (RFC 4253, section 6.6).
+		Type string
+		Rest []byte `ssh:"rest"`
+	}
+	if ssh.Unmarshal(blob, &header) != nil || header.Type != fields[0] {
+		return nil
+	}
+	key, err := ssh.ParsePublicKey(blob)
+	if err == nil {
+		return key
+	}
+	if strings.Contains(err.Error(), "unknown key algorithm") { // The library has no value for this error.
+		return unsupportedKey{header.Type, blob}
+	}
+	return nil
+}
+
+// unsupportedKey is a key of a type that Go's client doesn't know, but the system's ssh may.
+type unsupportedKey struct {
+	keyType string
+	blob    []byte
+}
+
+func (k unsupportedKey) Type() string    { return k.keyType }
+func (k unsupportedKey) Marshal() []byte { return k.blob }
+
+func (k unsupportedKey) Verify([]byte, *ssh.Signature) error {
+	return fmt.Errorf("cannot verify a signature of the type %q", k.keyType)
+}
+
+// hasKey reports whether the files have a key of a host, given as host:port, that some client can compare. An
+// authority that the library knows doesn't count, because OpenSSH takes a host without a certificate for a new one.
+func (k *knownHosts) hasKey(host string) bool {
+	isPlain := func(key knownhosts.PublicKey) bool { return !key.Cert }
+	return len(k.unsupported) > 0 || slices.ContainsFunc(k.HostKeys(host), isPlain)
 }
 
 // parseLines parses lines through a temporary file, as the library reads only files, which need a valid line.

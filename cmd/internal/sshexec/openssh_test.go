@@ -1,6 +1,8 @@
 package sshexec
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"strings"
@@ -58,6 +60,61 @@ func TestDamagedKnownHosts(t *testing.T) {
 	answers(t, d, s.host(h.Key, s.fingerprint()))
 	write(t, 0o600, dir+"/known", others+"other.example "+placeholderKey+"\n"+damaged)
 	refuses(t, accept, h, dir+"/known:4")
+}
+
+// keyOfType returns a key as known_hosts has it. Its type comes first, as in every key (RFC 4253, section 6.6).
+func keyOfType(keyType string, size int) string {
+	blob := ssh.Marshal(struct {
+		Type string
+		Key  []byte
+	}{keyType, make([]byte, size)})
+	return keyType + " " + base64.StdEncoding.EncodeToString(blob) + "\n"
+}
+
+// The names and sizes are those of ssh-mldsa-ecdsa.c and ssh-mldsa-eddsa.c in OpenSSH 10.7. Go only knows the second.
+var (
+	keyUnknownToGo     = keyOfType("ssh-mldsa87-p384", 2592+97)
+	keyUnknownToOldSSH = keyOfType("ssh-mldsa44-ed25519", 1312+32)
+)
+
+func TestKnownHostsWithNewerKeyTypes(t *testing.T) {
+	s := startServer(t)
+	dir, d := home(t, "")
+	h := s.host(s.allow(keygen(t, dir+"/id", "")), "")
+	name := fmt.Sprintf("[127.0.0.1]:%d ", s.port)
+	good := name + string(ssh.MarshalAuthorizedKey(s.hostKey))
+
+	write(t, 0o600, dir+"/known", name+keyUnknownToGo+good+"@revoked * "+keyUnknownToGo+"@revoked "+name+keyUnknownToGo)
+	answers(t, d, h)
+	write(t, 0o600, dir+"/known", name+keyUnknownToGo)
+	refuses(t, d, h, "has the type ssh-mldsa87-p384")
+
+	// The host is known, so a key of another type must not be accepted as a new one, by either client.
+	for _, known := range []string{
+		name + keyUnknownToGo, "@cert-authority " + name + keyUnknownToGo, name + keyUnknownToOldSSH,
+	} {
+		for _, useSystem := range []bool{false, true} {
+			write(t, 0o600, dir+"/known", known)
+			refuses(t, &Dialer{ConfigFile: d.ConfigFile, AcceptNew: true, System: useSystem}, h, "verification failed")
+			if now, _ := os.ReadFile(dir + "/known"); string(now) != known {
+				t.Errorf("known_hosts has changed: %s", now)
+			}
+		}
+	}
+}
+
+func TestPinOfAKeyThatOnlySSHKnows(t *testing.T) {
+	file := write(t, 0o600, t.TempDir()+"/pinned", "host "+keyUnknownToGo)
+	blob, _ := base64.StdEncoding.DecodeString(strings.Fields(keyUnknownToGo)[1])
+	sum := sha256.Sum256(blob)
+	pin := "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
+	if err := new(system).checkPin(file, pin); err != nil {
+		t.Error(err)
+	}
+	err := new(system).checkPin(file, "SHA256:"+strings.Repeat("a", 43))
+	if err == nil || !strings.Contains(err.Error(), pin+" (mldsa87_p384)") {
+		t.Errorf("another pin: %v", err)
+	}
 }
 
 func TestHashKnownHosts(t *testing.T) {

@@ -39,13 +39,15 @@ func (d *Dialer) system(ctx context.Context, h Destination, t *target) (s *syste
 	acceptNew := d.AcceptNew || t.acceptNew
 	var damage error
 	if acceptNew && h.HostKey == "" {
-		// ssh would skip a damaged entry and accept any key in its place. It reports unreadable files itself.
+		// ssh would skip an entry that is damaged, or whose type of key is newer than itself, and accept any key in its
+		// place. It reports unreadable files itself.
 		if v, err := d.keys.verifier(t); err == nil {
 			damage = v.checkDamage()
+			acceptNew = damage == nil && !v.db.hasKey(v.name)
 		}
 	}
 	err = tryKeyTypes(func(algorithms []string) (err error) {
-		s, err = d.startMaster(ctx, h, t, acceptNew && damage == nil, algorithms)
+		s, err = d.startMaster(ctx, h, t, acceptNew, algorithms)
 		return err
 	})
 	if err != nil && damage != nil {
@@ -174,9 +176,10 @@ func (s *system) checkPin(file, want string) error {
 		return fmt.Errorf("cannot compare the host key with hostkey=: %w", err)
 	}
 	mismatch := &pinError{address: s.alias, pinned: want}
-	for len(text) > 0 {
-		_, _, key, _, rest, err := ssh.ParseKnownHosts(text)
-		if err != nil {
+	for line := range strings.Lines(string(text)) {
+		_, afterHosts, _ := strings.Cut(line, " ")
+		key := parseKey(strings.Fields(afterHosts))
+		if key == nil {
 			break
 		}
 		s.hostKey = ssh.FingerprintSHA256(key)
@@ -184,7 +187,6 @@ func (s *system) checkPin(file, want string) error {
 			return nil
 		}
 		mismatch.seen = append(mismatch.seen, key)
-		text = rest
 	}
 	return mismatch
 }
