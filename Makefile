@@ -161,9 +161,11 @@ test-arm64: $(test-programs) ## the program for linux/arm64; needs qemu-user
 	@$(call run-tests,./cmd/e2e/arm64)
 
 # The other targets use the host's restic, which on Debian 12 is the oldest that orch accepts.
-RESTIC ?= 0.18.1
+# These are the newest, and Ubuntu 24.04's. `go install` refuses the latter, whose go.mod has a replace directive.
+RESTIC ?= 0.20.0 0.16.4
 bin/restic-%/restic:
-	GOBIN='$(CURDIR)/$(@D)' go install -tags disable_grpc_modules github.com/restic/restic/cmd/restic@v$*
+	go mod download github.com/restic/restic@v$*
+	go build -C "$$(go env GOMODCACHE)/github.com/restic/restic@v$*" -tags disable_grpc_modules -o '$(CURDIR)/$@' ./cmd/restic
 
 # The other targets use a double of an S3 server, which checks no signature.
 VERSITYGW ?= 1.8.0
@@ -171,12 +173,14 @@ versitygw := bin/versitygw-$(VERSITYGW)/versitygw
 bin/versitygw-%/versitygw:
 	GOBIN='$(CURDIR)/$(@D)' go install github.com/versity/versitygw/cmd/versitygw@v$*
 
-test-restic: $(test-programs) bin/restic-$(RESTIC)/restic $(versitygw) ## the tests of backups for one machine, with RESTIC=0.18.1 and a real S3 server
-	@export PATH="$(CURDIR)/bin/restic-$(RESTIC):$$PATH" ORCH_TEST_VERSITYGW='$(CURDIR)/$(versitygw)'; restic version && \
-	($(call run-tests,-count=1 ./internal/restic ./agent/backup/... ./engine/backup/cluster ./engine/backup/target \
-		./engine/api/repository)) && \
-	$(test-env) go test -vet=off -count=1 -run 'Script/backup|Script/restore|Backup|Restore|Recover' \
-		./cmd/e2e/cli ./cmd/e2e/cluster
+test-restic: $(test-programs) $(RESTIC:%=bin/restic-%/restic) $(versitygw) ## the tests of backups for one machine, with each of RESTIC="0.20.0 0.16.4" and a real S3 server
+	@for version in $(RESTIC); do ( \
+		export PATH="$(CURDIR)/bin/restic-$$version:$$PATH" ORCH_TEST_VERSITYGW='$(CURDIR)/$(versitygw)'; restic version && \
+		($(call run-tests,-count=1 ./internal/restic ./agent/backup/... ./engine/backup/cluster ./engine/backup/target \
+			./engine/api/repository)) && \
+		$(test-env) go test -vet=off -count=1 -run 'Script/backup|Script/restore|Backup|Restore|Recover' \
+			./cmd/e2e/cli ./cmd/e2e/cluster \
+	) || exit; done
 
 test-unprivileged: ## the tests that start tasks, as a user who may only use Docker; needs root
 	.ci/unprivileged

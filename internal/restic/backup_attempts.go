@@ -49,7 +49,7 @@ func (b *backupAttempts) run(ctx context.Context) error {
 	}
 	// The cluster has no record of incomplete snapshots, so nothing else would remove them. `restic restore latest`
 	// would choose one unless a complete one has followed, so only then is it harmless if they stay.
-	_, forgetErr := b.repo.write(ctx, call{args: append([]string{"forget"}, b.incomplete...)})
+	forgetErr := b.repo.removeSnapshots(ctx, b.incomplete)
 	if err != nil && forgetErr != nil {
 		return fmt.Errorf("%w; the incomplete snapshots %.8s were not removed: %v", err, b.incomplete, forgetErr)
 	}

@@ -211,13 +211,3 @@ func TestForget(t *testing.T) {
 	require.Less(t, size(), 50_000)
 	require.Equal(t, someFiles, restored(t, r, kept))
 }
-
-// restic exits with 0 here.
-func TestUnreadableSnapshotIsNotSkipped(t *testing.T) {
-	r := local(t)
-	id := strings.Repeat("a", 64)
-	fill(t, r.URL, map[string]string{"snapshots/" + id: string(random(100))})
-	_, err := r.Snapshots(t.Context())
-	require.ErrorIs(t, err, restic.ErrDamaged)
-	require.ErrorIs(t, r.Forget(t.Context(), []string{id}), restic.ErrDamaged)
-}

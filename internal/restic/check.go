@@ -104,6 +104,15 @@ func (r Repository) completeSnapshotPaths(ctx context.Context, paths []string) e
 
 // Broken returns those of some snapshots that need data which the index lacks. Those that are gone don't count.
 func (r Repository) Broken(ctx context.Context, ids []string) ([]string, error) {
+	ids, err := r.existing(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	return r.findBroken(ctx, ids)
+}
+
+// findBroken is like Broken, for snapshots that exist.
+func (r Repository) findBroken(ctx context.Context, ids []string) ([]string, error) {
 	switch whole, err := r.areWhole(ctx, ids); {
 	case whole || err != nil:
 		return nil, err
@@ -111,22 +120,23 @@ func (r Repository) Broken(ctx context.Context, ids []string) ([]string, error) 
 		return ids, nil
 	}
 	// restic doesn't say which of them is broken, so they are bisected.
-	first, err := r.Broken(ctx, ids[:len(ids)/2])
+	first, err := r.findBroken(ctx, ids[:len(ids)/2])
 	if err != nil {
 		return nil, err
 	}
-	second, err := r.Broken(ctx, ids[len(ids)/2:])
+	second, err := r.findBroken(ctx, ids[len(ids)/2:])
 	return slices.Concat(first, second), err
 }
 
-// areWhole asks for the size of some snapshots, as `restic check` can't be limited to them and doesn't name any.
+// areWhole asks for the size of some snapshots, as `restic check` can't be limited to them and doesn't name any. They
+// must exist.
 func (r Repository) areWhole(ctx context.Context, ids []string) (bool, error) {
-	if err := checkIDs(ids); err != nil || len(ids) == 0 {
-		return true, err
+	if len(ids) == 0 {
+		return true, nil
 	}
 	_, msgs, err := r.output(ctx, append([]string{"stats", "--mode=raw-data"}, ids...)...)
 	if err == nil && msgs.hasSkipped {
-		err = msgs.explain(0, errors.New("it could not load all snapshots"))
+		err = msgs.explain(0, errSkipped)
 	}
 	if errors.Is(err, ErrDamaged) {
 		return false, nil

@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -26,14 +27,20 @@ func (r Repository) Size(ctx context.Context, id string) (uint64, error) {
 	if !isID(id) {
 		return 0, invalidID(id)
 	}
-	out, _, err := r.output(ctx, "stats", "--json", id)
+	out, msgs, err := r.output(ctx, "stats", "--json", id)
 	if err != nil {
 		return 0, err
 	}
+	if msgs.hasSkipped {
+		return 0, msgs.explain(0, errSkipped)
+	}
+	// restic 0.19.0 prints its progress before the result, even with --json.
+	out = bytes.TrimSpace(out)
+	lastLine := out[bytes.LastIndexByte(out, '\n')+1:]
 	var stats struct {
 		Size uint64 `json:"total_size"`
 	}
-	if err := json.Unmarshal(out, &stats); err != nil {
+	if err := json.Unmarshal(lastLine, &stats); err != nil {
 		return 0, fmt.Errorf("cannot read the size of snapshot %.8s: %w", id, err)
 	}
 	return stats.Size, nil

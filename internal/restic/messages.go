@@ -15,6 +15,7 @@ import (
 
 var (
 	errIncomplete  = errors.New("restic could not read all files")
+	errSkipped     = errors.New("it has skipped snapshots")
 	errFull        = errors.New("the target is full")
 	errUnwritable  = errors.New("the server can't write the file; its disk may be full or read-only")
 	errDiskFull    = errors.New("a disk of this node is full")
@@ -91,6 +92,9 @@ var (
 // isSkip reports whether a message says that restic has ignored a snapshot that may exist. It exits with 0 then.
 func isSkip(line string) bool {
 	if strings.Contains(line, "could not load snapshots") { // The whole list has failed.
+		return true
+	}
+	if strings.HasPrefix(line, "unable to remove snapshot/") { // This is from `forget` in 0.17 and 0.18.
 		return true
 	}
 	return skipped.MatchString(line) && !gone.MatchString(line)

@@ -134,6 +134,10 @@ func (r Repository) checkStructure(ctx context.Context, whole []string) (f findi
 		return f, "", f.failure
 	}
 	// The check fails for as long as any snapshot lacks data. That is only new if one of the whole ones does.
+	whole, err = r.existing(ctx, whole)
+	if err != nil {
+		return f, "", err
+	}
 	if ok, err := r.areWhole(ctx, whole); ok || err != nil {
 		return f, "", err
 	}
