@@ -172,8 +172,10 @@ func (r Repository) checkPartWith(ctx context.Context, file string) (findings, e
 	return r.check(ctx, uint32(firstByte)+1, 256)
 }
 
-// indexWords say that a file of the index is unreadable, or may be lost.
-var indexWords = lazyregexp.New(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
+// indexWords say that a file of the index is unreadable, or may be lost. With a cache, restic 0.16 doesn't name a
+// corrupt index file, but it does say which snapshot or pack it can't load.
+var indexWords = lazyregexp.New(`<index/|^invalid data returned$|` +
+	`not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
 
 // readWithNewIndex rebuilds the index from the packs, and repeats a read that has failed with the given messages.
 func (r Repository) readWithNewIndex(ctx context.Context, c call, msgs *messages) (*messages, error) {
