@@ -1,7 +1,9 @@
 package docker
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,6 +63,14 @@ func parseDevice(device string) (container.DeviceMapping, error) {
 }
 
 func isDevicePermissions(text string) bool { return text != "" && strings.Trim(text, "rwm") == "" }
+
+// checkCDI refuses CDI devices on Podman. Its version 4 ignores the request, so the task would run without them.
+func checkCDI(spec *api.TaskSpec, daemon traits) error {
+	if daemon.podman && slices.ContainsFunc(spec.Devices, api.IsCDIDevice) {
+		return errors.New("it needs a CDI device, which orch can't request from Podman: use Docker Engine")
+	}
+	return nil
+}
 
 // explainCDI adds the remedy to the error of a daemon without CDI (incompatibleDeviceRequest in github.com/moby/moby,
 // daemon/errors.go). It returns other errors unchanged.

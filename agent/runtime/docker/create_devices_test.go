@@ -27,3 +27,10 @@ func TestDevices(t *testing.T) {
 		{PathOnHost: "/dev/a", PathInContainer: "/dev/a", CgroupPermissions: "r"},
 	}, q.host.Devices)
 }
+
+func TestPodmanGetsNoCDIDevices(t *testing.T) {
+	gpu := &api.TaskSpec{Devices: []string{"nvidia.com/gpu=all"}}
+	require.ErrorContains(t, checkCDI(gpu, traits{podman: true}), "use Docker Engine")
+	require.NoError(t, checkCDI(gpu, traits{}))
+	require.NoError(t, checkCDI(&api.TaskSpec{Devices: []string{"/dev/fuse"}}, traits{podman: true}))
+}

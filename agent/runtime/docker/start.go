@@ -117,7 +117,7 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 		return "", err
 	}
 	q, err := r.build(full, networks, volumes)
-	if err = errors.Join(err, addFiles(q, full, files, daemon)); err != nil {
+	if err = errors.Join(err, checkCDI(t.Spec, daemon), addFiles(q, full, files, daemon)); err != nil {
 		return "", err
 	}
 	if daemon.selinux && task.IsScratch(t.ID) {
