@@ -4012,6 +4012,7 @@ type ImageDigest struct {
 	Described     bool         `protobuf:"varint,7,opt,name=described,proto3" json:"described,omitempty"` // `volumes` is known, even if it is empty
 	Absent        bool         `protobuf:"varint,8,opt,name=absent,proto3" json:"absent,omitempty"`       // the registry has said that it doesn't have the image
 	Silent        bool         `protobuf:"varint,9,opt,name=silent,proto3" json:"silent,omitempty"`       // `problem` is that of the node's Docker, so nothing is known
+	Busy          bool         `protobuf:"varint,10,opt,name=busy,proto3" json:"busy,omitempty"`          // the registry has responded with 429 or 5xx, so a later lookup may succeed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4105,6 +4106,13 @@ func (x *ImageDigest) GetAbsent() bool {
 func (x *ImageDigest) GetSilent() bool {
 	if x != nil {
 		return x.Silent
+	}
+	return false
+}
+
+func (x *ImageDigest) GetBusy() bool {
+	if x != nil {
+		return x.Busy
 	}
 	return false
 }
@@ -6736,7 +6744,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
 	"credential\x18\x06 \x01(\v2\x1b.orch.v1.RegistryCredentialB\x04\x88\xb5\x18\vR\n" +
 	"credential\x12 \n" +
-	"\bdescribe\x18\a \x01(\bB\x04\x88\xb5\x18\fR\bdescribe\"\xa9\x02\n" +
+	"\bdescribe\x18\a \x01(\bB\x04\x88\xb5\x18\fR\bdescribe\"\xc3\x02\n" +
 	"\vImageDigest\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12\x18\n" +
@@ -6746,7 +6754,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\ametered\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\ametered\x12\"\n" +
 	"\tdescribed\x18\a \x01(\bB\x04\x88\xb5\x18\fR\tdescribed\x12\x1c\n" +
 	"\x06absent\x18\b \x01(\bB\x04\x88\xb5\x18\fR\x06absent\x12\x1c\n" +
-	"\x06silent\x18\t \x01(\bB\x04\x88\xb5\x18\rR\x06silent\"\xb6\x01\n" +
+	"\x06silent\x18\t \x01(\bB\x04\x88\xb5\x18\rR\x06silent\x12\x18\n" +
+	"\x04busy\x18\n" +
+	" \x01(\bB\x04\x88\xb5\x18\x0fR\x04busy\"\xb6\x01\n" +
 	"\fTrafficQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x121\n" +

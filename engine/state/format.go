@@ -23,6 +23,8 @@ const (
 	FormatSet13 Format = 13
 	// FormatSet14 adds the fields of command set 14 (`since = 14` in engine/api).
 	FormatSet14 Format = 14
+	// FormatSet15 adds the fields of command set 15 (`since = 15` in engine/api).
+	FormatSet15 Format = 15
 
 	// FormatNewest is the newest format that this binary reads and writes.
 	FormatNewest Format = CommandSet

@@ -183,6 +183,12 @@ func isRegistryResponse(err error) bool {
 	return ok
 }
 
+// isBusy reports whether a registry has sent err because of a rate limit or a fault of its own.
+func isBusy(err error) bool {
+	response, ok := errors.AsType[*statusError](err)
+	return ok && (response.code == http.StatusTooManyRequests || response.code >= http.StatusInternalServerError)
+}
+
 func (e *statusError) Error() string {
 	return fmt.Sprintf("%s responds with %d %s", e.host, e.code, http.StatusText(e.code))
 }

@@ -61,6 +61,7 @@ func (l localImage) asFallback(problem string) *api.ImageDigest {
 func (l localImage) afterFailedLookup(err error) *api.ImageDigest {
 	response := l.asFallback(err.Error())
 	response.Absent = isNotFound(err)
+	response.Busy = isBusy(err)
 	return response
 }
 

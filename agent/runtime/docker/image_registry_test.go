@@ -164,6 +164,8 @@ func TestResolveWhileTheRegistryFails(t *testing.T) {
 		n.SetMode(mode)
 		if got := n.resolve("app:1", api.PullMissing); got.Digest != digest || !strings.Contains(got.Problem, want) {
 			t.Errorf("got %v, want a problem with %q", got, want)
+		} else if got.Busy != (mode == registrytest.Throttled) {
+			t.Errorf("only a registry that responds is busy: %v", got)
 		}
 	}
 	n.SetMode(registrytest.Slow)

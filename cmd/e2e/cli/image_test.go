@@ -117,7 +117,8 @@ func TestImagesFromARegistry(t *testing.T) {
 		_ = exec.Command("docker", "image", "rm", "-f", image, image+"@"+first).Run()
 	})
 	path := c.Write("shop.star", `
-stack(param("name"), services = [service("web", image = "`+image+`", pull = param("pull", default = "missing"),
+stack(param("name"), services = [service("web", image = param("image", default = "`+image+`"),
+    pull = param("pull", default = "missing"),
     entrypoint = ["/prog"], command = ["wait"], update = rollout(monitor = "0s"))])`)
 	says := func(code int, want string, args ...string) {
 		t.Helper()
@@ -157,6 +158,8 @@ stack(param("name"), services = [service("web", image = "`+image+`", pull = para
 	r.SetMode(registrytest.Throttled)
 	says(1, "--refresh needs the registry", "run", "--set", "name=a", "--refresh", "web")
 	says(1, "429 Too Many Requests", "run", "--set", "name=a", "--set", "pull=always")
+	says(1, "Nothing was changed: try again later", "run", "--set", "name=c", "--set", "image="+r.Host+"/new:1")
+	says(0, "has is used", "run", "--set", "name=c")
 	r.SetMode(registrytest.Down)
 	says(0, "has is used", "run", "--set", "name=b")
 }

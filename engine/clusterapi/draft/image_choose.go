@@ -42,7 +42,7 @@ func chooseDigest(use *imageUse, previous string, answers []imageAnswer) (*api.R
 }
 
 // chooseWithoutRegistry falls back to the digest of the previous release, or else to the digest of a node's own image.
-// With --refresh or the pull policy "always", it returns an error instead.
+// It returns an error instead with --refresh or the pull policy "always", or if a busy registry leaves no digest.
 func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer) (*api.ResolvedImage, error) {
 	out := &api.ResolvedImage{Image: use.image, Resolved: use.image}
 	hadDigest := spec.HasDigest(previous)
@@ -67,6 +67,9 @@ func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer
 	case cached >= 0:
 		out.Resolved = use.image + "@" + answers[cached].image.Digest
 		out.Note = fmt.Sprintf("%s: the image that node %s has is used", failure, answers[cached].node)
+	case slices.ContainsFunc(answers, imageAnswer.isBusy):
+		// A pull may succeed a moment later. The image would then run without a digest, and never get a patch.
+		return nil, errors.New(failure + ". Nothing was changed: try again later")
 	default:
 		out.Note = failure + ": each node uses the image that it has, or pulls it; " +
 			"`orch service restart` resolves it again"

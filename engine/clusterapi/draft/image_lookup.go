@@ -31,6 +31,7 @@ type imageAnswer struct {
 }
 
 func (a imageAnswer) isLocal() bool        { return a.image.GetLocal() }
+func (a imageAnswer) isBusy() bool         { return a.image.GetBusy() }
 func (a imageAnswer) isFromRegistry() bool { return a.image.GetDigest() != "" && a.image.Problem == "" }
 
 // wasNotAsked reports whether askForDigest has contacted no node, because the caller may not reach the tag's registry.
