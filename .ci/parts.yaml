@@ -26,8 +26,8 @@
   paths: [cmd/internal/web, agent/dataplane/ingress, cmd/e2e/browser]
 
 - target: test-restic
-  time: 4m
-  note: Its first run builds a current restic and the S3 server versitygw.
+  time: 8m
+  note: Its first run builds two versions of restic and the S3 server versitygw.
   paths: [internal/restic, engine/api/repository]
 
 - target: test-unprivileged
