@@ -273,6 +273,18 @@ func TestWhereNoRegistryAnswers(t *testing.T) {
 	}
 }
 
+// An image that ran without a digest would never be checked for patches.
+func TestANewImageWaitsForItsBusyRegistry(t *testing.T) {
+	for _, pull := range []string{"missing", "always"} {
+		d := newDesk(t)
+		d.tags["app:1"] = &api.ImageDigest{Problem: "429 Too Many Requests", Busy: true}
+		d.declare(pull, "app:1")
+		if err := d.refusal(); err == nil || !strings.HasSuffix(err.Error(), ": try again later") {
+			t.Errorf("with pull = %q: %v", pull, err)
+		}
+	}
+}
+
 // Services with the same tag run the same image, even if they are added later. Images with a digest and those
 // that are never pulled are not resolved.
 func TestATagIsOneImageInAStack(t *testing.T) {

@@ -31,17 +31,19 @@ func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(str
 	text := "pulling " + ref
 	for attempt := 1; ; attempt++ {
 		login, err := r.pullOnce(ctx, stack, ref, func(amount string) { progress(text + amount) })
+		var advice string
 		switch {
 		case errors.Is(err, errStalled):
 			text = fmt.Sprintf("pulling %s again after it stalled", ref)
+			advice = "check the registry, and this node's connection to it"
 		case isRateLimit(err):
 			text = fmt.Sprintf("pulling %s again after a rate limit", ref)
+			advice = "wait until the registry's rate limit has ended"
 		default:
 			return login, err
 		}
 		if attempt == maxPullAttempts {
-			return login, fmt.Errorf("%w; it was tried %d times: check the registry, and this node's connection to it",
-				err, attempt)
+			return login, fmt.Errorf("%w; it was tried %d times: %s", err, attempt, advice)
 		}
 		r.log.Warn("pulling an image again", "image", ref, "error", err)
 		if !wake.Sleep(ctx, pullRetryDelay) {

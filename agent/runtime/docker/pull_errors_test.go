@@ -37,6 +37,7 @@ func TestARateLimitedPullIsRetried(t *testing.T) {
 			start := time.Now()
 			_, err := r.pull(t.Context(), "shop", "r.test/app:1", func(string) {})
 			require.Error(t, err)
+			require.NotContains(t, err.Error(), "this node's connection")
 			require.Equal(t, want, time.Since(start), response)
 		})
 	}

@@ -59,14 +59,19 @@ func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer
 	case use.isRefreshed:
 		return nil, errors.New(failure + ". Nothing was changed, because --refresh needs the registry: try again later")
 	case use.pull == api.PullAlways && !canLeaveItToTasks:
-		return nil, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": try again later, `+
-			`or set pull = "missing" to use the image that the cluster has`, failure, use.programs[0].Name)
+		advice := "try again later"
+		if hadDigest || cached >= 0 {
+			advice += `, or set pull = "missing" to use the image that the cluster has`
+		}
+		return nil, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": %s`,
+			failure, use.programs[0].Name, advice)
 	case hadDigest:
 		out.Resolved = previous
 		out.Note = failure + ": the image of the previous release is kept"
 	case cached >= 0:
 		out.Resolved = use.image + "@" + answers[cached].image.Digest
-		out.Note = fmt.Sprintf("%s: the image that node %s has is used", failure, answers[cached].node)
+		out.Note = fmt.Sprintf("%s: the image that node %s has is used, but nodes without it have to pull it",
+			failure, answers[cached].node)
 	case slices.ContainsFunc(answers, imageAnswer.isBusy):
 		// A pull may succeed a moment later. The image would then run without a digest, and never get a patch.
 		return nil, errors.New(failure + ". Nothing was changed: try again later")
