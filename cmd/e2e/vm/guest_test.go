@@ -24,7 +24,7 @@ import (
 // patience is how long a test waits for what must happen. Software emulation on a busy machine is slow.
 const patience = 8 * time.Minute
 
-// lab is two guests on a bridge, and an operator's machine that reaches them.
+// lab is a bridge for up to two guests, and an operator's machine that reaches them.
 type lab struct {
 	t      *testing.T // its log gets the commands
 	files  string     // $ORCH_VM: the guests' system and the programs under test
@@ -44,17 +44,18 @@ func newLab(t *testing.T) *lab {
 	testneed.Machine(t, "the guests that `make test-vm` prepares", l.files != "")
 	l.local(t, `[ -z "$(ip route)" ] || { echo "this test needs an empty network namespace"; exit 1; }
 		ip link set lo up; ip link add sw type bridge; ip addr add 10.79.0.1/24 dev sw; ip link set sw up`)
+	t.Cleanup(func() { l.removeLink("sw") })
 	l.write(t, "ssh_config", strings.Join([]string{
 		"User admin", "IdentityFile " + l.files + "/id", "UserKnownHostsFile " + l.dir + "/known_hosts",
 		"StrictHostKeyChecking accept-new", "BatchMode yes", "ConnectTimeout 30", "ServerAliveInterval 20",
 		"LogLevel ERROR\n",
 	}, "\n"))
-	l.v1, l.v2 = l.newGuest(t, 1), l.newGuest(t, 2)
-	l.write(t, "hosts.txt", fmt.Sprintf("%s name=v1 role=engine\n%s name=v2 role=worker\n", l.v1.addr, l.v2.addr))
-	for _, g := range l.guests() {
-		g.waitForBoot(t)
-	}
 	return l
+}
+
+// removeLink frees a network device's name for the next test.
+func (l *lab) removeLink(name string) {
+	must(l.t)(l.command(context.Background(), nil, "ip", "link", "delete", name))
 }
 
 func (l *lab) guests() []*guest { return []*guest{l.v1, l.v2} }
@@ -68,6 +69,7 @@ func (l *lab) newGuest(t *testing.T, n int) *guest {
 			_, _ = g.try(context.Background(), nil, "journalctl --no-pager -u orch -n 40") // for the log
 		}
 		g.cutPower()
+		l.removeLink(g.name)
 	})
 	g.switchOn(t)
 	return g

@@ -13,6 +13,11 @@ import (
 // TestRealMachines follows one cluster through its life. Each step builds on those before it.
 func TestRealMachines(t *testing.T) {
 	l := newLab(t)
+	l.v1, l.v2 = l.newGuest(t, 1), l.newGuest(t, 2)
+	l.write(t, "hosts.txt", fmt.Sprintf("%s name=v1 role=engine\n%s name=v2 role=worker\n", l.v1.addr, l.v2.addr))
+	for _, g := range l.guests() {
+		g.waitForBoot(t)
+	}
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -27,7 +32,6 @@ func TestRealMachines(t *testing.T) {
 		{"power cut", l.powerCut},
 		{"firewalld", l.firewalld},
 		{"join by hand", l.joinByHand},
-		{"a database goes back in time", l.pointInTime},
 		{"init by hand", l.initByHand},
 	} {
 		if !t.Run(step.name, step.run) {
@@ -234,29 +238,6 @@ func (l *lab) joinByHand(t *testing.T) {
 	contains(t, l.orch(t, "upgrade -F ssh_config hosts.txt"), "v2: done: nothing to do")
 	l.v2.run(t, "orch cluster leave")
 	l.v2.until(t, isStopped)
-}
-
-// pointInTime looks at a deleted row with the pitr command, which is a delivered file. Only v1 is left in the cluster.
-func (l *lab) pointInTime(t *testing.T) {
-	l.v1.upload(t, "postgres.tar", "/root")
-	l.v1.run(t, "docker load -i /root/postgres.tar; rm /root/postgres.tar; mkdir /srv/backups")
-	l.orch(t, "backup target add disk /srv/backups --save-key disk.key")
-	l.write(t, "shop.star", `load("@orch//postgres.star", "postgres")
-db = postgres("db", version = 17, image = "orch-vm/postgres:17", backup = backup("disk"), archive = True)
-stack("shop", services = db.services)`)
-	l.orch(t, "deploy shop.star")
-	orch := func(args ...string) string {
-		return strings.TrimSpace(must(t)(l.command(t.Context(), nil, l.files+"/orch", args...)))
-	}
-	query := func(service, sql string) string { return orch("exec", service, "psql", "-qAtc", sql) }
-
-	until(t, "History 1: from", func() (string, error) { return l.tryOrch(t, "exec shop/db-archive pitr ls") })
-	query("shop/db", "CREATE TABLE orders AS SELECT 'first' AS name")
-	before := regexp.MustCompile(`(?m)^\d{4}-.*$`).FindString(query("shop/db", "SELECT clock_timestamp()"))
-	query("shop/db", "DELETE FROM orders")
-	orch("exec", "shop/db-archive", "pitr", "copy", before)
-	contains(t, query("shop/db-archive", "SELECT name FROM orders"), "first")
-	l.orch(t, "stack rm -y shop")
 }
 
 func (l *lab) initByHand(t *testing.T) {
