@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -35,6 +36,7 @@ type lab struct {
 type guest struct {
 	lab        *lab
 	number     int
+	cpus       int
 	name, addr string
 	qemu       *exec.Cmd // nil: it is switched off
 }
@@ -60,8 +62,8 @@ func (l *lab) removeLink(name string) {
 
 func (l *lab) guests() []*guest { return []*guest{l.v1, l.v2} }
 
-func (l *lab) newGuest(t *testing.T, n int) *guest {
-	g := &guest{lab: l, number: n, name: fmt.Sprintf("v%d", n), addr: fmt.Sprintf("10.79.0.1%d", n)}
+func (l *lab) newGuest(t *testing.T, n, cpus int) *guest {
+	g := &guest{lab: l, number: n, cpus: cpus, name: fmt.Sprintf("v%d", n), addr: fmt.Sprintf("10.79.0.1%d", n)}
 	l.local(t, fmt.Sprintf("ip tuntap add %[1]s mode tap; ip link set %[1]s master sw up\n"+
 		"cp --sparse=always %[2]s %[1]s.img", g.name, shellwords.Quote(l.files+"/disk.img")))
 	t.Cleanup(func() {
@@ -77,7 +79,7 @@ func (l *lab) newGuest(t *testing.T, n int) *guest {
 
 func (g *guest) switchOn(t *testing.T) {
 	g.qemu = exec.Command("qemu-system-x86_64", "-accel", "tcg", "-cpu", "max", "-m", "1536", "-nodefaults",
-		"-display", "none", "-serial", "file:"+g.name+".console", "-device", "virtio-rng-pci",
+		"-smp", strconv.Itoa(g.cpus), "-display", "none", "-serial", "file:"+g.name+".console", "-device", "virtio-rng-pci",
 		"-kernel", g.lab.files+"/vmlinuz", "-initrd", g.lab.files+"/initrd.img",
 		"-append", "root=/dev/vda rw console=ttyS0 mitigations=off systemd.hostname="+g.name,
 		"-drive", "if=virtio,format=raw,file="+g.name+".img",

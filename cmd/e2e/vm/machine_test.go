@@ -13,7 +13,7 @@ import (
 // TestRealMachines follows one cluster through its life. Each step builds on those before it.
 func TestRealMachines(t *testing.T) {
 	l := newLab(t)
-	l.v1, l.v2 = l.newGuest(t, 1), l.newGuest(t, 2)
+	l.v1, l.v2 = l.newGuest(t, 1, 1), l.newGuest(t, 2, 1)
 	l.write(t, "hosts.txt", fmt.Sprintf("%s name=v1 role=engine\n%s name=v2 role=worker\n", l.v1.addr, l.v2.addr))
 	for _, g := range l.guests() {
 		g.waitForBoot(t)

@@ -12,7 +12,7 @@ stack("shop", services = db.services)`
 // TestPointInTime finds a deleted row with the pitr command, which orch delivers as an executable file.
 func TestPointInTime(t *testing.T) {
 	l := newLab(t)
-	g := l.newGuest(t, 1)
+	g := l.newGuest(t, 1, 2) // the health checks alone would keep one emulated CPU busy
 	g.waitForBoot(t)
 	g.upload(t, "postgres.tar", "/root")
 	contains(t, g.run(t, "docker load -i /root/postgres.tar; mkdir /srv/backups; findmnt /run"), "noexec")
