@@ -17,7 +17,8 @@ import (
 // The numbers are in files that released binaries read. For a new command set, add its format to format.go and a row
 // here; never change a row.
 func TestFormatNumbers(t *testing.T) {
-	formats := map[uint32]uint32{1: 1, 3: 1, 10: 1, 11: 11, 12: 12, 13: 13, 14: 14, 15: 15} // by the cluster's command set
+	// The keys are the cluster's command set.
+	formats := map[uint32]uint32{1: 1, 3: 1, 10: 1, 11: 11, 12: 12, 13: 13, 14: 14, 15: 15}
 	require.Contains(t, formats, uint32(state.CommandSet), "say in format.go what the newest command set changes")
 	for set, want := range formats {
 		s := state.New()
