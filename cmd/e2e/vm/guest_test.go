@@ -79,7 +79,8 @@ func (l *lab) newGuest(t *testing.T, n, cpus int) *guest {
 
 func (g *guest) switchOn(t *testing.T) {
 	g.qemu = exec.Command("qemu-system-x86_64", "-accel", "tcg", "-cpu", "max", "-m", "1536", "-nodefaults",
-		"-smp", strconv.Itoa(g.cpus), "-display", "none", "-serial", "file:"+g.name+".console", "-device", "virtio-rng-pci",
+		"-smp", strconv.Itoa(g.cpus),
+		"-display", "none", "-serial", "file:"+g.name+".console", "-device", "virtio-rng-pci",
 		"-kernel", g.lab.files+"/vmlinuz", "-initrd", g.lab.files+"/initrd.img",
 		"-append", "root=/dev/vda rw console=ttyS0 mitigations=off systemd.hostname="+g.name,
 		"-drive", "if=virtio,format=raw,file="+g.name+".img",
