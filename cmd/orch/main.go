@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -63,30 +62,11 @@ func run(args []string) int {
 		ctx, stop = interruptible(abortMessage(root, args))
 	}
 	defer stop()
-	stderr := term.To(os.Stderr)
 	root.SetOut(term.To(os.Stdout))
-	root.SetErr(stderr)
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
-	var exit *cli.ExitError
-	var unknown *cli.UnknownError
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &unknown):
-		fmt.Fprintln(stderr, unknown.Advice(args))
-		return 2
-	case errors.As(err, &exit):
-		if exit.Text != "" {
-			fmt.Fprintln(stderr, exit.Text)
-		}
-		return exit.Code
-	case ctx.Err() != nil && errors.Is(err, context.Canceled):
-		fmt.Fprintln(stderr, "orch: interrupted")
-		return 130
-	}
-	fmt.Fprintln(stderr, "orch: "+clients.Explain(err)+cluster.UnreachableContextHint(err))
-	return 1
+	root.SetErr(term.To(os.Stderr))
+	return cli.Execute(ctx, root, args, func(err error) string {
+		return clients.Explain(err) + cluster.UnreachableContextHint(err)
+	})
 }
 
 // abortMessage returns what a command line prints when it is interrupted twice.
