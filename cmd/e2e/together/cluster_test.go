@@ -36,8 +36,8 @@ type cluster struct {
 	api     http.Handler
 	clients map[string]clients.Cluster // by operator
 	history *event.Ring
-	checked uint64 // how many of its events checkEvents has read
-	oracle  *simtest.Oracle
+	checked uint64          // how many of its events checkEvents has read
+	oracle  *simtest.Oracle // nil: no rules are checked
 	// playbooks has the features with which each stack was deployed last.
 	playbooks map[string][]string
 
@@ -80,8 +80,8 @@ var hosts = []string{"n1", "n2", "n3"}
 // crash is how tasks of an image with the tag "bad" end.
 const crash = "it broke"
 
-// newCluster returns a cluster with three nodes, a backup target, a secret and a limited operator.
-func newCluster() *cluster {
+// newEmptyCluster returns a cluster that has no nodes yet, and checks no rules.
+func newEmptyCluster() *cluster {
 	time.Sleep(time.Until(simulate.Epoch))
 	c := &cluster{
 		World: simulate.New(), key: seal.Key{}, history: event.NewRing(), playbooks: map[string][]string{},
@@ -94,11 +94,17 @@ func newCluster() *cluster {
 		tenures: map[string][]tenure{}, staleClients: map[string][]string{}, ofStacks: map[string]bool{},
 		starts: map[string][]databaseStart{},
 	}
-	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
-	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
+	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.publish, true, true, true
 	c.Loops = append(c.Loops, rotate.Planner{Key: c.key}.Next, grants.Upgrade{Key: c.key}.Next, keep.Next, console.Next)
 	c.history.View = func() state.View { return c.State.View() }
 	c.api = c.handler()
+	return c
+}
+
+// newCluster returns a cluster with three nodes, a backup target, a secret and a limited operator.
+func newCluster() *cluster {
+	c := newEmptyCluster()
+	c.oracle, c.before, c.Committed = simtest.NewOracle(c.World), c.State.View(), c.committed
 	c.Break("app:bad", crash, -1, -1)
 	c.Fate = func(t *api.Task) (f simulate.Fate) {
 		switch c.State.View().Version(t.GetServiceId(), t.GetVersion()).GetTask().GetImage() {
@@ -204,9 +210,14 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 	}
 	c.before = v
 	c.isAtRest = false
+	defer c.checkEvents()
+	return c.publish(v, deltas)
+}
+
+// publish passes an entry on to the history of events, and to the watchers.
+func (c *cluster) publish(v state.View, deltas []state.Delta) error {
 	change := state.Change{Index: v.Index(), Time: c.Now, Deltas: deltas}
 	c.history.Add([]state.Change{change})
-	c.checkEvents()
 	for w := range c.watchers {
 		w.changes = append(w.changes, change)
 	}
@@ -219,8 +230,10 @@ func (c *cluster) advance(d time.Duration) {
 	c.check(c.Advance(d))
 	c.isAtRest = true
 	c.areReportsDue = false
-	c.oracle.CheckAtRest()
-	c.check(c.oracle.Mistake)
+	if c.oracle != nil {
+		c.oracle.CheckAtRest()
+		c.check(c.oracle.Mistake)
+	}
 	time.Sleep(time.Until(c.Now)) // on the simulated clock
 	c.mu.Lock()
 	c.notify()

@@ -26,6 +26,9 @@
 // A failure prints the shortest script that still fails. Save it as testdata/NAME.txt, and TestScripts keeps running
 // it; with -v, that test prints all that happens.
 //
+// The files in testdata/script are another kind of script: what an operator types, and the expected output. TestScript
+// runs them on the same simulation, and describes their commands.
+//
 // Raft, the data plane, certificates, alerts and the delivery of webhooks are not simulated, so no service fails its
 // clients while its tasks are ready.
 package together

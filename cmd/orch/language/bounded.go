@@ -15,6 +15,9 @@ import (
 // InChild is set in a child process of runInChild, which does the work of the command itself.
 var InChild bool
 
+// RunChild runs the child process of runInChild. Tests on a simulated cluster replace it, to stay in one process.
+var RunChild = eval.Bounded
+
 // bounded makes a command run in a child process with limited memory. An interrupt ends the child at once, also in the
 // middle of an evaluation.
 func bounded(cmd *cobra.Command) *cobra.Command {
@@ -39,7 +42,7 @@ func bounded(cmd *cobra.Command) *cobra.Command {
 // runInChild returns an ExitError with its exit code. file names the playbook in errors about the limits, which the
 // child can't print.
 func runInChild(ctx context.Context, file string, args []string, stdout io.Writer) error {
-	code, err := eval.Bounded(ctx, file, args, stdout)
+	code, err := RunChild(ctx, file, args, stdout)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return cli.Exit(130, "orch: interrupted")
