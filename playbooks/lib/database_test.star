@@ -72,7 +72,7 @@ def test_databases_survive_their_leaders(t):
     s = play(t, kill_leader_at = "every")
     t.eq(s.release, "succeeded")
 
-# Backups. The scripts backup_postgres and backup_redis in cmd/e2e/cli run them with the real servers.
+# Backups. The scripts backup_postgres and backup_redis in cmd/e2e/backup run them with the real servers.
 
 def test_a_check_replaces_the_entrypoint_of_its_image(t):
     check = t.plan("testdata/backups.star").service("check-postgres")

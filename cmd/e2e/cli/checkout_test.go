@@ -30,11 +30,11 @@ func TestAnotherFolderAsksOnATerminal(t *testing.T) {
 
 	for _, c := range []struct{ answer, result string }{{"n", "Nothing was changed."}, {"y", "Stack s: release 2"}} {
 		cmd := orch("deploy", "blog/s.star")
-		p := sits(t, cmd)
-		p.sees("None of its services would stay (shop).")
-		p.sees("[y/N]")
-		p.types(c.answer + "\r")
-		p.sees(c.result)
+		p := e2e.SitAt(t, cmd)
+		p.Sees("None of its services would stay (shop).")
+		p.Sees("[y/N]")
+		p.Types(c.answer + "\r")
+		p.Sees(c.result)
 		require.Equal(t, c.answer == "y", cmd.Wait() == nil)
 	}
 }

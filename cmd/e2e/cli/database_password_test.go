@@ -31,11 +31,11 @@ volumes: {data: {}}
 	c.Write(".env", "POSTGRES_PASSWORD=the-third\n")
 	for _, step := range []struct{ answer, result string }{{"n", "Nothing was changed."}, {"y", "shop: release 3"}} {
 		cmd := c.Command("deploy", path)
-		p := sits(t, cmd)
-		p.sees("POSTGRES_PASSWORD of shop/db changes")
-		p.sees("[y/N]")
-		p.types(step.answer + "\r")
-		p.sees(step.result)
+		p := e2e.SitAt(t, cmd)
+		p.Sees("POSTGRES_PASSWORD of shop/db changes")
+		p.Sees("[y/N]")
+		p.Types(step.answer + "\r")
+		p.Sees(step.result)
 		require.Equal(t, step.answer == "y", cmd.Wait() == nil)
 	}
 }

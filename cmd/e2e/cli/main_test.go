@@ -1,4 +1,4 @@
-// Package cli tests the commands of the real program on a cluster of one host. Some tests need Docker.
+// Package cli tests the commands of the real program on a cluster of one host. Its tasks are plain processes.
 package cli
 
 import (

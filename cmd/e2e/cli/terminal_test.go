@@ -48,25 +48,3 @@ func TestTopInTmux(t *testing.T) {
 	tmux("send-keys", "q")
 	shows("exit 0", "zebra")
 }
-
-// A container's terminal gets the operator's size and keys, and outlives who detaches.
-func TestAttachWithATerminal(t *testing.T) {
-	c := e2e.NewLocal(t)
-	c.Orch("run", "-d", c.Write("s.star", `stack("tty", services = [service("a", image = "`+suiteImage(c)+`",
-    entrypoint = ["/prog"], command = ["size=100x30", "copy"], stdin = True, tty = True,
-    update = rollout(monitor = "0s"))])`))
-	for _, word := range []string{"first", "second"} {
-		cmd := c.Command("attach", "tty/a.1#1")
-		p := sits(t, cmd)
-		p.sees("Ctrl-P Ctrl-Q detaches")
-		c.Eventually("the terminal passes keys on", p.raw)
-		p.types(word + "\r")
-		p.sees(word) // the echo
-		p.sees(word)
-		p.types("\x10\x11")
-		e2e.Must(t, cmd.Wait())
-		if p.raw() {
-			t.Error("the terminal is left raw")
-		}
-	}
-}

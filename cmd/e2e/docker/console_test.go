@@ -1,4 +1,4 @@
-package cli
+package docker
 
 import (
 	"strings"
@@ -46,10 +46,10 @@ func TestAConsoleInAContainer(t *testing.T) {
 	require.Error(t, deaf.Wait())
 
 	cmd := c.Command("console", "s/a", "size=100x30", "out=sized", "copy", "wait")
-	p := sits(t, cmd)
-	p.sees("sized")
-	p.types("private\x10")
-	p.sees("private^P")
+	p := e2e.SitAt(t, cmd)
+	p.Sees("sized")
+	p.Types("private\x10")
+	p.Sees("private^P")
 	containers := func() []string {
 		out, err := e2e.Command(t, "docker", "ps", "-aq", "-f", "ancestor="+ref, "-f", "name=console").Output()
 		require.NoError(t, err)

@@ -1,0 +1,9 @@
+package backup
+
+import (
+	"testing"
+
+	"orch/cmd/e2e"
+)
+
+func TestScript(t *testing.T) { e2e.RunScripts(t) }
