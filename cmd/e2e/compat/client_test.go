@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -138,12 +139,11 @@ func (f *fixture) serve(t *testing.T) {
 	folder, err := datadir.Open(f.path(latest))
 	require.NoError(t, err)
 	t.Cleanup(folder.Close)
-	strategy := &eval.Worker{}
-	t.Cleanup(func() { require.NoError(t, strategy.Close()) })
+	strategy := &eval.Strategies{MaxTime: time.Hour}
 	mux := http.NewServeMux()
 	mux.Handle(apiconnect.NewHostServiceHandler(daemon{}))
 	mux.Handle(apiconnect.NewClusterServiceHandler(&clusterapi.Server{
-		Store: f, Key: f.key, Evaluator: eval.Sandbox{}, Strategy: strategy, Engines: oneEngine{}, NodeID: folder.ID,
+		Store: f, Key: f.key, Evaluator: evaluator{}, Strategy: strategy, Engines: oneEngine{}, NodeID: folder.ID,
 		Watch: func() clusterapi.Watcher { return silent{} }, Logger: slog.New(slog.DiscardHandler),
 		Nodes: noAgents{},
 	}))

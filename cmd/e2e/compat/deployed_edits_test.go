@@ -30,7 +30,7 @@ func TestEditReplacesOnlyItsService(t *testing.T) {
 			d := upgraded(t, filepath.Join(unpackDeployed(t, "5521930"), "own-app"))
 			file := filepath.Join(d.files, "shop", c.file)
 			require.NoError(t, os.WriteFile(file, []byte(strings.Replace(e2e.Read(t, file), c.old, c.new, 1)), 0o600))
-			plan, notes := d.plan(t)
+			plan, notes := planWith(t, d.run)
 			var replaced []string
 			for _, change := range plan.Changes {
 				if change.Effect == api.EffectRollout {
@@ -42,7 +42,7 @@ func TestEditReplacesOnlyItsService(t *testing.T) {
 			require.Contains(t, notes, c.note)
 			d.run(t, "run", "-d", "--force") // it fails to wait for the tasks
 			d.settle(t)
-			plan, _ = d.plan(t)
+			plan, _ = planWith(t, d.run)
 			require.Empty(t, describeChanges(plan))
 		})
 	}

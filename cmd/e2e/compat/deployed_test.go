@@ -51,19 +51,29 @@ func upgraded(t *testing.T, files string) deployment {
 	return d
 }
 
-// run runs a command on the playbook, with the paths and variables that the release had.
-func (d deployment) run(t *testing.T, args ...string) (stdout, stderr string) {
-	cmd := e2e.Command(t, e2e.Orch(), append(args, strings.TrimSpace(e2e.Read(t, d.files+"/playbook")))...)
-	cmd.Dir, cmd.Env = d.files, append(strings.Fields(e2e.Read(t, d.files+"/env")),
+func (d deployment) playbook(t *testing.T) string {
+	return strings.TrimSpace(e2e.Read(t, d.files+"/playbook"))
+}
+
+// environment returns the paths and variables that the release had.
+func (d deployment) environment(t *testing.T) []string {
+	return append(strings.Fields(e2e.Read(t, d.files+"/env")),
 		"PWD=/proc/self/cwd", "HOME=/home/user", "ORCH_HOME="+d.path(latest), "ORCH_CONFIG="+d.path("none"))
+}
+
+// run runs a command of the real program on the playbook.
+func (d deployment) run(t *testing.T, args ...string) (stdout, stderr string) {
+	cmd := e2e.Command(t, e2e.Orch(), append(args, d.playbook(t))...)
+	cmd.Dir, cmd.Env = d.files, d.environment(t)
 	var out, notes bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &notes
 	_ = cmd.Run() // callers check the output
 	return out.String(), notes.String()
 }
 
-func (d deployment) plan(t *testing.T) (plan *api.Plan, notes string) {
-	out, notes := d.run(t, "plan", "-o", "json")
+// planWith runs `orch plan` with a deployment's run or runInProcess.
+func planWith(t *testing.T, run func(*testing.T, ...string) (stdout, stderr string)) (plan *api.Plan, notes string) {
+	out, notes := run(t, "plan", "-o", "json")
 	var plans []json.RawMessage
 	require.NoError(t, json.Unmarshal([]byte(out), &plans), out+notes)
 	plan = &api.Plan{}
@@ -104,7 +114,6 @@ var correctedRoutes = strings.Fields(`
 
 func TestUnchangedFilesPlanNoChange(t *testing.T) {
 	testneed.Time(t)
-	t.Parallel()
 	for _, release := range deployedReleases(t) {
 		dir, refused := unpackDeployed(t, release), "\n"+e2e.Read(t, "testdata/deployed/"+release+".refused")
 		folders, err := os.ReadDir(dir)
@@ -120,8 +129,7 @@ func TestUnchangedFilesPlanNoChange(t *testing.T) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				plan, _ := upgraded(t, filepath.Join(dir, folder.Name())).plan(t)
+				plan, _ := planWith(t, upgraded(t, filepath.Join(dir, folder.Name())).runInProcess)
 				if slices.Contains(correctedRoutes, name) {
 					require.Contains(t, describeChanges(plan), "  routes[")
 					require.NotContains(t, describeChanges(plan), "  task.")
@@ -161,9 +169,7 @@ func TestEveryFileIsDeployed(t *testing.T) {
 // settle lets simulated agents run the tasks, so that the newest release ends.
 func (d deployment) settle(t *testing.T) {
 	w := simulate.From(d.View(), time.Now())
-	strategy := &eval.Worker{MaxTime: time.Minute}
-	defer strategy.Close()
-	w.Strategy = strategy
+	w.Strategy = &eval.Strategies{MaxTime: time.Hour}
 	require.NoError(t, w.Advance(5*time.Minute))
 	d.state = w.State
 }

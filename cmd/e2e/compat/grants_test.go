@@ -3,6 +3,7 @@ package compat
 import (
 	"os"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -66,10 +67,9 @@ func TestGrantsAreInherited(t *testing.T) {
 
 // deploysOnlyWhatItUsed checks that the operator ci can plan its stack again, but not with another folder.
 func (f *fixture) deploysOnlyWhatItUsed(t *testing.T) {
-	strategy := &eval.Worker{}
-	defer strategy.Close()
+	strategy := &eval.Strategies{MaxTime: time.Hour}
 	server := &clusterapi.Server{
-		Store: f, Key: f.key, Evaluator: eval.Sandbox{}, Strategy: strategy, Nodes: noAgents{},
+		Store: f, Key: f.key, Evaluator: evaluator{}, Strategy: strategy, Nodes: noAgents{},
 	}
 	ctx := ca.With(t.Context(), ca.Identity{Role: ca.Operator, ID: "ci", Level: api.RoleDeploy, Verified: true})
 	plan := func(params string) error {

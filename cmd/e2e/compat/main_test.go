@@ -28,11 +28,6 @@ import (
 	"testing"
 
 	"orch/cmd/e2e"
-	"orch/internal/child"
-	"orch/playbooks/eval"
 )
 
-func TestMain(m *testing.M) {
-	child.Dispatch(child.Table{child.Eval: eval.Program{}.EvalMain, child.Strategy: eval.StrategyMain})
-	os.Exit(e2e.Main(m))
-}
+func TestMain(m *testing.M) { os.Exit(e2e.Main(m)) }

@@ -43,8 +43,7 @@ func TestRolloutContinues(t *testing.T) {
 			_, err := f.Propose(t.Context(), c)
 			require.NoError(t, err)
 		}
-		strategy := &eval.Worker{MaxTime: time.Minute}
-		defer strategy.Close()
+		strategy := &eval.Strategies{MaxTime: time.Hour}
 		canary := func() *api.Rollout { return f.View().Rollout(f.View().Service("app/app").RolloutId) }
 		before := len(canary().Journal)
 		propose(&api.Command{Kind: &api.Command_SignalRollout{
