@@ -18,10 +18,10 @@ import (
 )
 
 // logIn stores a login for a server, as `docker login` does.
-func logIn(t *testing.T, server *httptest.Server) {
+func logIn(t *testing.T, host, user, password string) {
 	dir := t.TempDir()
 	t.Setenv("DOCKER_CONFIG", dir)
-	config := fmt.Sprintf(`{"auths": {%q: {"username": "user", "password": "secret"}}}`, server.Listener.Addr())
+	config := fmt.Sprintf(`{"auths": {%q: {"username": %q, "password": %q}}}`, host, user, password)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte(config), 0o600))
 }
 
@@ -50,7 +50,7 @@ func registryWithTokens(t *testing.T, realm string, passwords *atomic.Int32) *ht
 func TestALocalRegistrySendsNoPasswordElsewhereOverPlainHTTP(t *testing.T) {
 	var passwords atomic.Int32
 	local := registryWithTokens(t, "192.0.2.1", &passwords)
-	logIn(t, local)
+	logIn(t, local.Listener.Addr().String(), "user", "secret")
 	// All connections lead to the test's server, which so stands in for the token server too.
 	original := http.DefaultTransport
 	defer func() { http.DefaultTransport = original }()
@@ -68,7 +68,7 @@ func TestARedirectToAnotherRegistry(t *testing.T) {
 	target := registryWithTokens(t, "", &passwords)
 	alias := httptest.NewServer(http.RedirectHandler(target.URL+"/v2/acme/tags/list", http.StatusTemporaryRedirect))
 	defer alias.Close()
-	logIn(t, alias)
+	logIn(t, alias.Listener.Addr().String(), "user", "secret")
 
 	versions, err := new(fetch.Client).Versions(t.Context(), "oci://"+alias.Listener.Addr().String()+"/acme")
 	require.NoError(t, err)

@@ -1,22 +1,21 @@
 package fetch_test
 
 import (
-	"bufio"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	inmemory "github.com/google/go-containerregistry/pkg/registry"
+	"github.com/stretchr/testify/require"
 
+	"orch/agent/image/registrytest"
 	"orch/internal/testneed"
 	"orch/playbooks/packages"
 	"orch/playbooks/packages/fetch"
@@ -44,45 +43,23 @@ func wants(t *testing.T, err error, text string) {
 func TestRegistry(t *testing.T) {
 	server := httptest.NewServer(inmemory.New(inmemory.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
+	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	publishAndFetch(t, strings.TrimPrefix(server.URL, "http://"))
 }
 
 // TestDistribution does the same with the registry that most others are made of.
 func TestDistribution(t *testing.T) {
 	testneed.Time(t)
-	program := filepath.Join(t.TempDir(), "registry")
-	build := exec.Command("go", "build", "-o", program, ".")
-	build.Dir = "testdata/registry"
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		testneed.That(t, "the registry's modules", fmt.Errorf("%w\n%s", err, out))
-	}
-	cmd := exec.Command(program)
-	stdin, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		stdin.Close()
-		_ = cmd.Wait()
-	}()
-	address, err := bufio.NewReader(stdout).ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
-	publishAndFetch(t, strings.TrimSpace(address))
+	testneed.Programs(t, registrytest.DistributionProgram)
+	registry, err := registrytest.StartDistribution(t.Context(), registrytest.DistributionConfig{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer registry.Close()
+	logIn(t, registry.Host, registrytest.User, registrytest.Password)
+	publishAndFetch(t, registry.Host)
 }
 
 func publishAndFetch(t *testing.T, host string) {
 	ctx := t.Context()
-	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	source := "oci://" + host + "/team/acme"
 	c := fetch.Client{Cache: t.TempDir()}
 	for _, version := range []string{"1.4.0", "1.10.0", "2.0.0-rc.1"} {
