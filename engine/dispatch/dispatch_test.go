@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -28,7 +29,7 @@ import (
 	"orch/engine/store"
 )
 
-// rig is a dispatcher behind a real TLS port, on a real store in memory.
+// rig is a dispatcher behind a TLS server on a network in memory, on a real store in memory.
 type rig struct {
 	*testing.T
 	store     *store.Store
@@ -71,6 +72,11 @@ func (g *gate) Propose(ctx context.Context, c *api.Command) (state.Result, error
 	return g.Store.Propose(ctx, c)
 }
 
+// bubble runs a test on a simulated clock. On the real one, a stall of the machine would look like a silent agent.
+func bubble(t *testing.T, test func(*testing.T, *rig)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newRig(t)) })
+}
+
 func newRig(t *testing.T) *rig {
 	r := &rig{T: t}
 	var err error
@@ -95,11 +101,10 @@ func newRig(t *testing.T) *rig {
 	mux.Handle(apiconnect.NewAgentServiceHandler(r.d))
 	w, err := r.authority.Wallet(ca.Subject{Role: ca.Engine, ID: "e"})
 	r.check(err)
-	r.server = httptest.NewUnstartedServer(w.Middleware(dispatch.SmallBuffers(mux)))
+	r.server = httptest.NewTestServer(t, w.Middleware(dispatch.SmallBuffers(mux)))
 	r.server.EnableHTTP2 = true
 	r.server.TLS = w.Server()
 	r.server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
-	r.server.StartTLS()
 	t.Cleanup(func() {
 		cancel()
 		<-done
@@ -127,9 +132,17 @@ func (r *rig) do(c *api.Command) {
 
 func (r *rig) client(w *ca.Wallet) apiconnect.AgentServiceClient {
 	r.Helper()
-	tr := &http.Transport{TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true}
+	dialTLS := r.server.Client().Transport.(*http.Transport).DialTLSContext
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dialTLS(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return c.(*tls.Conn).NetConn(), nil // no handshake has begun, so it can use the wallet's certificate
+	}
+	tr := &http.Transport{DialContext: dial, TLSClientConfig: w.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true}
 	r.Cleanup(tr.CloseIdleConnections)
-	return apiconnect.NewAgentServiceClient(&http.Client{Transport: tr}, r.server.URL, connect.WithGRPC())
+	return apiconnect.NewAgentServiceClient(&http.Client{Transport: tr}, "https://engine", connect.WithGRPC())
 }
 
 func (r *rig) as(role ca.Role, id string) apiconnect.AgentServiceClient {
@@ -339,202 +352,208 @@ func running(id string) *api.TaskStatus {
 
 // The first message has all tasks, later ones the changes; a task comes with all that it needs.
 func TestFullThenDeltas(t *testing.T) {
-	r := newRig(t)
-	r.deploy(2)
-	a := r.hello("n1")
-	if m := a.assignments(); !m.Full || len(m.Tasks) != 0 {
-		t.Fatalf("got %v", m)
-	}
-	one := r.assign(1, "n1")
-	m := a.assignments()
-	if m.Full || len(m.Tasks) != 1 {
-		t.Fatalf("got %v", m)
-	}
-	as := m.Tasks[0]
-	if as.TaskId != one || as.Desired != api.TaskDesired_TASK_DESIRED_RUN || as.Stack != "web" || as.Service != "app" ||
-		as.Slot != "web/app.1" ||
-		as.Spec.GetRuntime() != "process" || len(as.Networks) != 1 || len(as.Volumes) != 1 ||
-		as.Volumes[0].Backup != nil {
-		t.Errorf("got %v", as)
-	}
-	if len(as.Files) != 2 || string(as.Files[0].Content) != "x=1" || as.Files[0].Secret ||
-		string(as.Files[1].Content) != "s3cret" || !as.Files[1].Secret || as.Files[1].Mode != 0o400 {
-		t.Errorf("got %v", as.Files)
-	}
-	r.assign(2, "other") // not this node's
-	r.do(&api.Command{Kind: &api.Command_Changes{
-		Changes: &api.Changes{Change: []*api.TaskChange{{Id: one, Desired: api.TaskDesired_TASK_DESIRED_STOP}}},
-	}})
-	m = a.assignments()
-	if m.Full || len(m.Tasks) != 1 || m.Tasks[0].TaskId != one ||
-		m.Tasks[0].Desired != api.TaskDesired_TASK_DESIRED_STOP || m.Tasks[0].Spec != nil {
-		t.Errorf("got %v", m)
-	}
-	r.do(&api.Command{Kind: &api.Command_Changes{Changes: &api.Changes{DeleteTasks: []string{one}}}})
-	if m = a.assignments(); m.Full || len(m.Tasks) != 0 || len(m.Removed) != 1 || m.Removed[0] != one {
-		t.Errorf("got %v", m)
-	}
-	a.leave()
-	b := r.hello("other")
-	if m = b.assignments(); !m.Full || len(m.Tasks) != 1 || m.Tasks[0].TaskId != "web/app.2#1" {
-		t.Errorf("got %v", m)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		r.deploy(2)
+		a := r.hello("n1")
+		if m := a.assignments(); !m.Full || len(m.Tasks) != 0 {
+			t.Fatalf("got %v", m)
+		}
+		one := r.assign(1, "n1")
+		m := a.assignments()
+		if m.Full || len(m.Tasks) != 1 {
+			t.Fatalf("got %v", m)
+		}
+		as := m.Tasks[0]
+		if as.TaskId != one || as.Desired != api.TaskDesired_TASK_DESIRED_RUN || as.Stack != "web" ||
+			as.Service != "app" || as.Slot != "web/app.1" ||
+			as.Spec.GetRuntime() != "process" || len(as.Networks) != 1 || len(as.Volumes) != 1 ||
+			as.Volumes[0].Backup != nil {
+			t.Errorf("got %v", as)
+		}
+		if len(as.Files) != 2 || string(as.Files[0].Content) != "x=1" || as.Files[0].Secret ||
+			string(as.Files[1].Content) != "s3cret" || !as.Files[1].Secret || as.Files[1].Mode != 0o400 {
+			t.Errorf("got %v", as.Files)
+		}
+		r.assign(2, "other") // not this node's
+		r.do(&api.Command{Kind: &api.Command_Changes{
+			Changes: &api.Changes{Change: []*api.TaskChange{{Id: one, Desired: api.TaskDesired_TASK_DESIRED_STOP}}},
+		}})
+		m = a.assignments()
+		if m.Full || len(m.Tasks) != 1 || m.Tasks[0].TaskId != one ||
+			m.Tasks[0].Desired != api.TaskDesired_TASK_DESIRED_STOP || m.Tasks[0].Spec != nil {
+			t.Errorf("got %v", m)
+		}
+		r.do(&api.Command{Kind: &api.Command_Changes{Changes: &api.Changes{DeleteTasks: []string{one}}}})
+		if m = a.assignments(); m.Full || len(m.Tasks) != 0 || len(m.Removed) != 1 || m.Removed[0] != one {
+			t.Errorf("got %v", m)
+		}
+		a.leave()
+		b := r.hello("other")
+		if m = b.assignments(); !m.Full || len(m.Tasks) != 1 || m.Tasks[0].TaskId != "web/app.2#1" {
+			t.Errorf("got %v", m)
+		}
+	})
 }
 
 // A session is only open to an agent of this cluster, and only for its own node.
 func TestStrangersAreRefused(t *testing.T) {
-	r := newRig(t)
-	try := func(c apiconnect.AgentServiceClient, h *api.AgentMessage) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		s := c.Session(ctx)
-		_ = s.Send(h) // the response has the error
-		_, err := s.Receive()
-		return err
-	}
-	hello := func(id string) *api.AgentMessage {
-		return &api.AgentMessage{Kind: &api.AgentMessage_Hello{Hello: &api.Hello{NodeId: id, Name: id}}}
-	}
-	if err := try(r.as(ca.Agent, "n1"), hello("n2")); connect.CodeOf(err) != connect.CodePermissionDenied {
-		t.Errorf("another node's id: %v", err)
-	}
-	if err := try(r.as(ca.Operator, "n1"), hello("n1")); connect.CodeOf(err) != connect.CodePermissionDenied {
-		t.Errorf("an operator: %v", err)
-	}
-	if err := try(r.as(ca.Agent, "n1"), &api.AgentMessage{}); connect.CodeOf(err) != connect.CodeInvalidArgument {
-		t.Errorf("no hello: %v", err)
-	}
-	other, err := ca.New()
-	r.check(err)
-	foreign, err := other.Wallet(ca.Subject{Role: ca.Agent, ID: "n1"})
-	r.check(err)
-	creds := foreign.Credentials()
-	creds.Roots = [][]byte{r.authority.Certificate()} // it trusts us; we don't trust it
-	r.check(foreign.Set(creds))
-	if err := try(r.client(foreign), hello("n1")); err == nil {
-		t.Error("a certificate of another CA was let in")
-	}
-	if nodes := r.store.View().Nodes(); len(nodes) != 0 {
-		t.Errorf("nodes: %v", nodes)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		try := func(c apiconnect.AgentServiceClient, h *api.AgentMessage) error {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			s := c.Session(ctx)
+			_ = s.Send(h) // the response has the error
+			_, err := s.Receive()
+			return err
+		}
+		hello := func(id string) *api.AgentMessage {
+			return &api.AgentMessage{Kind: &api.AgentMessage_Hello{Hello: &api.Hello{NodeId: id, Name: id}}}
+		}
+		if err := try(r.as(ca.Agent, "n1"), hello("n2")); connect.CodeOf(err) != connect.CodePermissionDenied {
+			t.Errorf("another node's id: %v", err)
+		}
+		if err := try(r.as(ca.Operator, "n1"), hello("n1")); connect.CodeOf(err) != connect.CodePermissionDenied {
+			t.Errorf("an operator: %v", err)
+		}
+		if err := try(r.as(ca.Agent, "n1"), &api.AgentMessage{}); connect.CodeOf(err) != connect.CodeInvalidArgument {
+			t.Errorf("no hello: %v", err)
+		}
+		other, err := ca.New()
+		r.check(err)
+		foreign, err := other.Wallet(ca.Subject{Role: ca.Agent, ID: "n1"})
+		r.check(err)
+		creds := foreign.Credentials()
+		creds.Roots = [][]byte{r.authority.Certificate()} // it trusts us; we don't trust it
+		r.check(foreign.Set(creds))
+		if err := try(r.client(foreign), hello("n1")); err == nil {
+			t.Error("a certificate of another CA was let in")
+		}
+		if nodes := r.store.View().Nodes(); len(nodes) != 0 {
+			t.Errorf("nodes: %v", nodes)
+		}
+	})
 }
 
 func TestStatuses(t *testing.T) {
-	r := newRig(t)
-	r.deploy(2)
-	one, two := r.assign(1, "n1"), r.assign(2, "n2")
-	a := r.hello("n1", running(one), running(two))
-	if s := r.task(one).Status; !s.Ready {
-		t.Error("the hello's statuses are not there when the session begins")
-	}
-	if s := r.task(two).Status; s.State != api.TaskState_TASK_STATE_ASSIGNED {
-		t.Errorf("it spoke for another node: %v", s)
-	}
-	a.report(running(two), &api.TaskStatus{TaskId: one, State: api.TaskState_TASK_STATE_FAILED, Message: "boom"},
-		running("web/app.9#1"))
-	r.eventually("the report", func() bool { return r.task(one).Status.Message == "boom" })
-	if s := r.task(two).Status; s.State != api.TaskState_TASK_STATE_ASSIGNED {
-		t.Errorf("it spoke for another node: %v", s)
-	}
-	if n := r.store.View().Node("n1"); n.Status != "up" {
-		t.Errorf("got %v", n)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		r.deploy(2)
+		one, two := r.assign(1, "n1"), r.assign(2, "n2")
+		a := r.hello("n1", running(one), running(two))
+		if s := r.task(one).Status; !s.Ready {
+			t.Error("the hello's statuses are not there when the session begins")
+		}
+		if s := r.task(two).Status; s.State != api.TaskState_TASK_STATE_ASSIGNED {
+			t.Errorf("it spoke for another node: %v", s)
+		}
+		a.report(running(two), &api.TaskStatus{TaskId: one, State: api.TaskState_TASK_STATE_FAILED, Message: "boom"},
+			running("web/app.9#1"))
+		r.eventually("the report", func() bool { return r.task(one).Status.Message == "boom" })
+		if s := r.task(two).Status; s.State != api.TaskState_TASK_STATE_ASSIGNED {
+			t.Errorf("it spoke for another node: %v", s)
+		}
+		if n := r.store.View().Node("n1"); n.Status != "up" {
+			t.Errorf("got %v", n)
+		}
+	})
 }
 
 // Reports that arrive while an entry is being committed are batched for the next one.
 func TestReportsAreBatched(t *testing.T) {
-	r := newRig(t)
-	r.deploy(50)
-	a := r.hello("n1")
-	var ids []string
-	for i := range 50 {
-		ids = append(ids, r.assign(i, "n1"))
-	}
-	held := make(chan struct{})
-	r.gate.held.Store(&held)
-	before := r.gate.reports.Load()
-	a.report(running(ids[0]))
-	r.eventually("the first entry", func() bool { return r.gate.reports.Load() == before+1 })
-	for _, id := range ids[1:] {
-		a.report(running(id))
-	}
-	a.sync()
-	close(held)
-	r.gate.held.Store(nil)
-	r.eventually("all", func() bool {
-		for _, id := range ids {
-			if !r.task(id).Status.GetReady() {
-				return false
-			}
+	bubble(t, func(t *testing.T, r *rig) {
+		r.deploy(50)
+		a := r.hello("n1")
+		var ids []string
+		for i := range 50 {
+			ids = append(ids, r.assign(i, "n1"))
 		}
-		return true
+		held := make(chan struct{})
+		r.gate.held.Store(&held)
+		before := r.gate.reports.Load()
+		a.report(running(ids[0]))
+		r.eventually("the first entry", func() bool { return r.gate.reports.Load() == before+1 })
+		for _, id := range ids[1:] {
+			a.report(running(id))
+		}
+		a.sync()
+		close(held)
+		r.gate.held.Store(nil)
+		r.eventually("all", func() bool {
+			for _, id := range ids {
+				if !r.task(id).Status.GetReady() {
+					return false
+				}
+			}
+			return true
+		})
+		if n := r.gate.reports.Load() - before; n == 50 {
+			t.Errorf("50 reports took %d entries", n)
+		}
 	})
-	if n := r.gate.reports.Load() - before; n == 50 {
-		t.Errorf("50 reports took %d entries", n)
-	}
 }
 
 // Reports that the store refused are retried.
 func TestRefusedReportsComeAgain(t *testing.T) {
-	r := newRig(t)
-	r.deploy(1)
-	one := r.assign(1, "n1")
-	a := r.hello("n1")
-	r.gate.refuse.Store(2)
-	a.report(running(one))
-	r.eventually("the report", func() bool { return r.task(one).Status.GetReady() })
+	bubble(t, func(t *testing.T, r *rig) {
+		r.deploy(1)
+		one := r.assign(1, "n1")
+		a := r.hello("n1")
+		r.gate.refuse.Store(2)
+		a.report(running(one))
+		r.eventually("the report", func() bool { return r.task(one).Status.GetReady() })
+	})
 }
 
 // The node of a silent agent is down three seconds after its last message; when the agent reconnects,
 // the node is up immediately.
 func TestSilence(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	began := time.Now()
-	a := r.open(&api.Hello{NodeId: "n1", Name: "n1"})
-	a.next() // the welcome
-	a.assignments()
-	r.eventually("down", func() bool { return r.store.View().Node("n1").Status == "down" })
-	if d := time.Since(began); d < 2900*time.Millisecond {
-		t.Errorf("it took %s", d)
-	}
-	for m := range a.got { // ends with the session
-		t.Errorf("it got %v", m)
-	}
-	r.hello("n1")
-	if n := r.store.View().Node("n1"); n.Status != "up" || n.StatusReason != "" {
-		t.Errorf("got %v", n)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		began := time.Now()
+		a := r.open(&api.Hello{NodeId: "n1", Name: "n1"})
+		a.next() // the welcome
+		a.assignments()
+		r.eventually("down", func() bool { return r.store.View().Node("n1").Status == "down" })
+		if d := time.Since(began); d < 2900*time.Millisecond {
+			t.Errorf("it took %s", d)
+		}
+		for m := range a.got { // ends with the session
+			t.Errorf("it got %v", m)
+		}
+		r.hello("n1")
+		if n := r.store.View().Node("n1"); n.Status != "up" || n.StatusReason != "" {
+			t.Errorf("got %v", n)
+		}
+	})
 }
 
 func TestHeartbeatsKeepANodeUp(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	a := r.hello("n1")
-	a.assignments()
-	r.open(&api.Hello{NodeId: "silent", Name: "silent"}).next()
-	index := r.store.View().Index() + 1 // for marking the silent node as down
-	r.eventually("the later node is down", func() bool { return r.store.View().Node("silent").Status == "down" })
-	if r.store.View().Node("n1").Status != "up" || r.store.View().Index() != index {
-		t.Errorf("node %v, %d entries", r.store.View().Node("n1"), r.store.View().Index()-index)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		a := r.hello("n1")
+		a.assignments()
+		r.open(&api.Hello{NodeId: "silent", Name: "silent"}).next()
+		index := r.store.View().Index() + 1 // for marking the silent node as down
+		r.eventually("the later node is down", func() bool { return r.store.View().Node("silent").Status == "down" })
+		if r.store.View().Node("n1").Status != "up" || r.store.View().Index() != index {
+			t.Errorf("node %v, %d entries", r.store.View().Node("n1"), r.store.View().Index()-index)
+		}
+	})
 }
 
 // The newer session of a node ends the older one.
 func TestNewerSessionWins(t *testing.T) {
-	r := newRig(t)
-	a := r.hello("n1")
-	a.assignments()
-	b := r.hello("n1")
-	b.assignments()
-	if m, ok := <-a.got; ok {
-		t.Errorf("the older one got %v", m)
-	}
-	r.deploy(1)
-	r.assign(1, "n1")
-	if m := b.assignments(); len(m.Tasks) != 1 {
-		t.Errorf("got %v", m)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		a := r.hello("n1")
+		a.assignments()
+		b := r.hello("n1")
+		b.assignments()
+		if m, ok := <-a.got; ok {
+			t.Errorf("the older one got %v", m)
+		}
+		r.deploy(1)
+		r.assign(1, "n1")
+		if m := b.assignments(); len(m.Tasks) != 1 {
+			t.Errorf("got %v", m)
+		}
+	})
 }
 
 // logs requests the logs of tasks on nodes and collects them.
@@ -586,65 +605,69 @@ func (a *agent) publish(lines ...string) {
 }
 
 func TestLogs(t *testing.T) {
-	r := newRig(t)
-	a := r.hello("n1")
-	a.assignments()
-	wait := r.logs(t.Context(), "n1", "away")
-	a.publish("one", "two")
-	text, err := wait()
-	r.check(err)
-	if !strings.Contains(text, "one\ntwo\n") ||
-		!strings.Contains(text, "! node away isn't connected: the logs of 1 of its tasks are missing\n") {
-		t.Errorf("got %q", text)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		a := r.hello("n1")
+		a.assignments()
+		wait := r.logs(t.Context(), "n1", "away")
+		a.publish("one", "two")
+		text, err := wait()
+		r.check(err)
+		if !strings.Contains(text, "one\ntwo\n") ||
+			!strings.Contains(text, "! node away isn't connected: the logs of 1 of its tasks are missing\n") {
+			t.Errorf("got %q", text)
+		}
+	})
 }
 
 // A node that disconnects before its first line does not block the others' logs.
 func TestLogsEndWhenANodeGoes(t *testing.T) {
-	r := newRig(t)
-	a := r.hello("n1")
-	a.assignments()
-	wait := r.logs(t.Context(), "n1")
-	if a.next().GetLogs() == nil {
-		t.Fatal("not asked")
-	}
-	a.leave()
-	text, err := wait()
-	r.check(err)
-	if text != "! node n1 disconnected: its logs may be incomplete\n" {
-		t.Errorf("got %q", text)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		a := r.hello("n1")
+		a.assignments()
+		wait := r.logs(t.Context(), "n1")
+		if a.next().GetLogs() == nil {
+			t.Fatal("not asked")
+		}
+		a.leave()
+		text, err := wait()
+		r.check(err)
+		if text != "! node n1 disconnected: its logs may be incomplete\n" {
+			t.Errorf("got %q", text)
+		}
+	})
 }
 
 func TestLogsEndWithTheirContext(t *testing.T) {
-	r := newRig(t)
-	a := r.hello("n1")
-	a.assignments()
-	ctx, cancel := context.WithCancel(t.Context())
-	wait := r.logs(ctx, "n1")
-	ask := a.next().GetLogs()
-	cancel()
-	if _, err := wait(); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
-	}
-	if c := a.next().GetLogCancel(); c.GetSubscription() != ask.GetSubscription() {
-		t.Errorf("got %v", c)
-	}
-	s := a.client.PublishLogs(t.Context())
-	_ = s.Send(&api.LogBatch{Subscription: ask.Subscription, End: true})
-	if _, err := s.CloseAndReceive(); connect.CodeOf(err) != connect.CodeNotFound {
-		t.Errorf("lines without a request: %v", err)
-	}
+	bubble(t, func(t *testing.T, r *rig) {
+		a := r.hello("n1")
+		a.assignments()
+		ctx, cancel := context.WithCancel(t.Context())
+		wait := r.logs(ctx, "n1")
+		ask := a.next().GetLogs()
+		cancel()
+		if _, err := wait(); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v", err)
+		}
+		if c := a.next().GetLogCancel(); c.GetSubscription() != ask.GetSubscription() {
+			t.Errorf("got %v", c)
+		}
+		s := a.client.PublishLogs(t.Context())
+		_ = s.Send(&api.LogBatch{Subscription: ask.Subscription, End: true})
+		if _, err := s.CloseAndReceive(); connect.CodeOf(err) != connect.CodeNotFound {
+			t.Errorf("lines without a request: %v", err)
+		}
+	})
 }
 
 // A node that is marked down while its new session starts is marked up again: no other event would do
 // it.
 func TestMarkedDownUnderASession(t *testing.T) {
-	r := newRig(t)
-	a := r.hello("n1")
-	a.assignments()
-	r.do(&api.Command{
-		Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: "n1", Status: "down", StatusReason: "late"}},
+	bubble(t, func(t *testing.T, r *rig) {
+		a := r.hello("n1")
+		a.assignments()
+		r.do(&api.Command{
+			Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: "n1", Status: "down", StatusReason: "late"}},
+		})
+		r.eventually("up", func() bool { return r.store.View().Node("n1").Status == "up" })
 	})
-	r.eventually("up", func() bool { return r.store.View().Node("n1").Status == "up" })
 }
