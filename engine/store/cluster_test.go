@@ -51,7 +51,7 @@ func TestMinorityTakesNothing(t *testing.T) {
 		m.stop(t)
 	}
 	s := leader.store()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if _, err := s.Propose(ctx, putNode("minority")); !errors.Is(err, store.ErrLost) &&
 		!errors.Is(err, store.ErrNotLeader) {

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"time"
 
 	"orch/engine/store"
 )
@@ -47,7 +46,7 @@ func TestLeadsAgainAfterFailedHandovers(t *testing.T) {
 // A handover reaches the named engine although changes keep coming, so no election has to time out.
 func TestHandoverDuringWrites(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, store.Timing{Heartbeat: time.Minute, Election: time.Minute, Lease: time.Minute}, "a", "b", "c")
+	g := newGroup(t, patient, "a", "b", "c")
 	g.form(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var writers sync.WaitGroup
@@ -58,9 +57,6 @@ func TestHandoverDuringWrites(t *testing.T) {
 	defer func() {
 		cancel()
 		writers.Wait()
-		for _, m := range g.all {
-			m.kill(t)
-		}
 	}()
 	for range 6 {
 		enough := l.count() + 5

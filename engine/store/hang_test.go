@@ -5,16 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/store"
 )
-
-// patient keeps a busy machine from causing elections.
-var patient = store.Timing{Heartbeat: 5 * time.Second, Election: 5 * time.Second, Lease: 5 * time.Second}
 
 // proposeLater proposes a node in the background.
 func proposeLater(ctx context.Context, m *member, name string) <-chan error {
@@ -38,8 +34,7 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	require.ErrorIs(t, <-lost, store.ErrLost)
 	require.ErrorContains(t, old.store().Hang(), "its disk hangs: a write to the raft log in "+old.dir)
 	g.put(t, "meanwhile")
-	next := g.leader(t)
-	eventually(t, func() bool { id, _ := old.store().Leader(); return id == next.id })
+	g.awaitFollowing(t, old)
 
 	release()
 	g.converge(t)
@@ -66,8 +61,12 @@ func TestSlowDisksEverywhereCauseNoElection(t *testing.T) {
 		g.add(t, id)
 	}
 	g.form(t)
-	g.converge(t)
+	g.put(t, "before")
 	leader := g.leader(t)
+	_, end := leader.store().LogRange()
+	for _, m := range g.all { // no write may be in progress when the disks become slow
+		eventually(t, func() bool { _, last := m.store().LogRange(); return last == end })
+	}
 	term := leader.store().Term()
 	isSlow.Store(true)
 	proposed := proposeLater(t.Context(), leader, "slow")
@@ -110,8 +109,7 @@ func TestHangingDiskIsKnown(t *testing.T) {
 // A leader that has resigned doesn't name the one before it, or agents would be sent in circles during the election.
 func TestResignedLeaderForgetsItsPredecessor(t *testing.T) {
 	t.Parallel()
-	slow := store.Timing{Heartbeat: 10 * time.Second, Election: 10 * time.Second, Lease: 10 * time.Second}
-	g, disks := newSlowGroup(t, slow, "a", "b", "c")
+	g, disks := newSlowGroup(t, patient, "a", "b", "c")
 	first := g.leader(t)
 	second := g.others(first)[0]
 	eventually(t, func() bool { return first.store().TransferTo(t.Context(), second.id) == nil })
@@ -122,6 +120,4 @@ func TestResignedLeaderForgetsItsPredecessor(t *testing.T) {
 	eventually(t, func() bool { return !second.store().Leads() })
 	id, _ := second.store().Leader()
 	assert.Empty(t, id)
-	release()
-	second.kill(t) // a handover would make the others wait for an engine that has stopped
 }

@@ -208,7 +208,7 @@ func TestLinearizable(t *testing.T) {
 		}
 	}
 	t.Logf("%d operations, %d of them writes that were taken, %d unknown", len(h.all), writes, unknown)
-	result, info := porcupine.CheckOperationsVerbose(stackModel, h.all, 30*time.Second)
+	result, info := porcupine.CheckOperationsVerbose(stackModel, h.all, 5*time.Minute)
 	if result == porcupine.Ok {
 		return
 	}

@@ -125,6 +125,10 @@ var quick = store.Timing{
 	Heartbeat: 150 * time.Millisecond, Election: 150 * time.Millisecond, Lease: 100 * time.Millisecond,
 }
 
+// patient keeps a busy machine from causing elections. Followers may then learn of the last commit a minute late, so
+// agree and converge don't suit it.
+var patient = store.Timing{Heartbeat: time.Minute, Election: time.Minute, Lease: time.Minute}
+
 func newGroup(t testing.TB, timing store.Timing, ids ...string) *group {
 	t.Helper()
 	a, err := ca.New()
@@ -136,7 +140,12 @@ func newGroup(t testing.TB, timing store.Timing, ids ...string) *group {
 	t.Cleanup(func() {
 		g.heal()
 		for _, m := range g.all {
-			if m.store() != nil {
+			if m.store() == nil {
+				continue
+			}
+			if timing == patient {
+				m.kill(t) // a handover would make the others wait for an engine that has stopped
+			} else {
 				m.stop(t)
 			}
 		}
@@ -264,6 +273,15 @@ func (g *group) leader(t testing.TB) *member {
 	}
 	t.Fatal("the leader has ended")
 	return nil
+}
+
+// awaitFollowing waits until m names another member as the leader, and that one leads. The leader may change meanwhile.
+func (g *group) awaitFollowing(t testing.TB, m *member) {
+	t.Helper()
+	eventually(t, func() bool {
+		id, _ := m.store().Leader()
+		return slices.ContainsFunc(g.others(m), func(o *member) bool { return o.id == id && o.store().Leads() })
+	})
 }
 
 // others returns all members except those.

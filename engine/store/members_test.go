@@ -64,7 +64,8 @@ func TestGrowAndShrink(t *testing.T) {
 // Only the leader changes members; the others return ErrNotLeader.
 func TestFollowerChangesNoMembers(t *testing.T) {
 	t.Parallel()
-	g := trio(t)
+	g := newGroup(t, patient, "a", "b", "c")
+	g.form(t)
 	f := g.others(g.leader(t))[0].store()
 	for what, do := range map[string]func(context.Context) error{
 		"AddVoter":    func(ctx context.Context) error { return f.AddVoter(ctx, "d", "127.0.0.1:1") },
@@ -154,9 +155,7 @@ func TestNonvoterKeepsNoVote(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	// Adding a voter again with the same address doesn't change its vote.
-	if err := first.AddVoter(t.Context(), "b", b.address); err != nil {
-		t.Fatal(err)
-	}
+	g.asks(t, func(ctx context.Context, s *store.Store) error { return s.AddVoter(ctx, "b", b.address) })
 	g.asks(t, func(ctx context.Context, s *store.Store) error { return s.AddNonvoter(ctx, "b", b.address) })
 	eventually(t, func() bool { return voters(b.store()) == "ab" })
 }
@@ -234,6 +233,7 @@ func TestSnapshotCatchUp(t *testing.T) {
 	}
 	away.kill(t)
 	g.put(t, names("m", 30)...)
+	agree(t, g.others(away), 80)
 	cut()
 	away.start(t)
 	g.put(t, "last")

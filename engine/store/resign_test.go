@@ -38,11 +38,10 @@ func TestLeaderThatCannotWriteIsReplaced(t *testing.T) {
 		t.Error("it doesn't know")
 	}
 	g.put(t, "meanwhile")
-	next := g.leader(t)
-	if next == old {
+	if g.leader(t) == old {
 		t.Fatal("it leads on")
 	}
-	eventually(t, func() bool { id, _ := old.store().Leader(); return id == next.id })
+	g.awaitFollowing(t, old)
 	if old.store().Leads() {
 		t.Error("it counts as the leader still")
 	}
@@ -55,9 +54,7 @@ func TestLeaderThatCannotWriteIsReplaced(t *testing.T) {
 // TransferTo hands leadership to one of the named engines.
 func TestTransferTo(t *testing.T) {
 	t.Parallel()
-	// No election times out, however busy the machine is.
-	slow := store.Timing{Heartbeat: 10 * time.Second, Election: 10 * time.Second, Lease: 5 * time.Second}
-	g := newGroup(t, slow, "a", "b", "c")
+	g := newGroup(t, patient, "a", "b", "c")
 	g.form(t)
 	for range 3 {
 		from := g.leader(t)

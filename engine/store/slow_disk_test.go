@@ -56,7 +56,6 @@ func (d *slowDisks) isWaiting() bool {
 // A follower answers heartbeats while it waits for its disk, so its leader keeps the majority.
 func TestSlowDiskAnswersHeartbeats(t *testing.T) {
 	t.Parallel()
-	patient := store.Timing{Heartbeat: time.Minute, Election: time.Minute, Lease: time.Minute}
 	g, disks := newSlowGroup(t, patient, "a", "b")
 	leader := g.leader(t)
 	follower := g.others(leader)[0]
@@ -83,5 +82,4 @@ func TestSlowDiskAnswersHeartbeats(t *testing.T) {
 	if err := <-proposed; err != nil {
 		t.Error(err)
 	}
-	leader.kill(t) // a handover would make the follower wait for an engine that has stopped
 }

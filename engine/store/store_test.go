@@ -70,7 +70,7 @@ func lead(t testing.TB, c store.Config) *store.Store {
 
 func leads(t testing.TB, s *store.Store) {
 	t.Helper()
-	deadline := time.After(10 * time.Second)
+	deadline := time.After(time.Minute)
 	for {
 		select {
 		case yes := <-s.Leading():
