@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
@@ -232,13 +233,18 @@ func ask(t *testing.T, network, server, name string) string {
 			}
 			continue
 		}
-		var all []string
-		for _, rr := range a.Answer {
-			all = append(all, rr.(*dns.A).A.String())
-		}
-		slices.Sort(all)
-		return dns.RcodeToString[a.Rcode] + " " + strings.Join(all, " ")
+		return summary(a)
 	}
+}
+
+// summary returns the code and the records of an answer.
+func summary(a *dns.Msg) string {
+	var all []string
+	for _, rr := range a.Answer {
+		all = append(all, rr.(*dns.A).A.String())
+	}
+	slices.Sort(all)
+	return dns.RcodeToString[a.Rcode] + " " + strings.Join(all, " ")
 }
 
 // Clients resolve the names of the networks that they are on, and external names unless
@@ -294,27 +300,31 @@ func TestCheckSkipsAGatewayThatDoesNotExistYet(t *testing.T) {
 
 // A new task gets a virtual address only once its namespace has the rules for it.
 func TestHeld(t *testing.T) {
-	file, _ := upstreamFor(t)
-	s := serve(t, file)
-	client := &api.NameClient{Address: "127.0.0.1", Networks: []string{"s/a"}, Held: true}
-	s.Names(&api.Names{Zones: zones(), Clients: []*api.NameClient{client}})
-	if got := ask(t, "udp", "127.0.53.1", "tasks.web."); got != "NOERROR 10.1.0.11" {
-		t.Errorf("addresses of tasks aren't held: %s", got)
-	}
-	answer := make(chan string)
-	go func() { answer <- ask(t, "udp", "127.0.53.1", "web.") }()
-	settled := zones()
-	settled[0].Services[0].Virtual = "10.1.0.9"
-	select {
-	case got := <-answer:
-		t.Errorf("answered at once: %s", got)
-		return
-	case <-time.After(100 * time.Millisecond):
-	}
-	s.Names(&api.Names{Zones: settled, Clients: []*api.NameClient{{Address: "127.0.0.1", Networks: []string{"s/a"}}}})
-	if got := <-answer; got != "NOERROR 10.1.0.9" {
-		t.Errorf("got %s", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{Logger: slog.New(slog.DiscardHandler)}
+		resolve := func(name string) string {
+			return summary(s.answer(t.Context(), new(dns.Msg).SetQuestion(name, dns.TypeA), "127.0.0.1", "127.0.53.1"))
+		}
+		client := &api.NameClient{Address: "127.0.0.1", Networks: []string{"s/a"}, Held: true}
+		s.Names(&api.Names{Zones: zones(), Clients: []*api.NameClient{client}})
+		if got := resolve("tasks.web."); got != "NOERROR 10.1.0.11" {
+			t.Errorf("addresses of tasks aren't held: %s", got)
+		}
+		answer := make(chan string)
+		go func() { answer <- resolve("web.") }()
+		select {
+		case got := <-answer:
+			t.Fatalf("answered at once: %s", got)
+		case <-time.After(holdTimeout / 2):
+		}
+		settled := zones()
+		settled[0].Services[0].Virtual = "10.1.0.9"
+		client = &api.NameClient{Address: "127.0.0.1", Networks: []string{"s/a"}}
+		s.Names(&api.Names{Zones: settled, Clients: []*api.NameClient{client}})
+		if got := <-answer; got != "NOERROR 10.1.0.9" {
+			t.Errorf("got %s", got)
+		}
+	})
 }
 
 // Otherwise a published port could take it, and would get the queries of the next network.
