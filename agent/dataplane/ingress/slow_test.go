@@ -97,8 +97,6 @@ func TestSlowHandshake(t *testing.T) {
 
 // A client that stops in the middle loses its connection, or the stream, and holds no task any longer.
 func TestSlowClients(t *testing.T) {
-	p, at := start(t), free(t)
-	p.Limits = Limits{Request: 500 * time.Millisecond, Body: 100 * time.Millisecond}
 	left := make(chan bool)
 	swallow := func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost { // the question whether the task speaks HTTP/2
@@ -112,8 +110,7 @@ func TestSlowClients(t *testing.T) {
 	old := httptest.NewServer(http.HandlerFunc(swallow))
 	defer old.Close()
 	one := &api.Target{TaskId: "s/one#1", Address: old.Listener.Addr().String()}
-	certify(t, p, "shop.test")
-	secure := func() *tls.Conn {
+	secure := func(t *testing.T, at string) *tls.Conn {
 		c, err := tls.Dial("tcp", at, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true})
 		if err != nil {
 			t.Fatal(err)
@@ -122,35 +119,33 @@ func TestSlowClients(t *testing.T) {
 	}
 	const post = "POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 5\r\n\r\nhi"
 	for _, target := range []*api.Target{one, two} {
-		r := ruled(at, api.ProtocolHTTPS, &api.Rule{Host: "shop.test", Path: "/"}, target)
-		dialable(t, p, r)
 		for name, c := range map[string]struct {
-			stop func() string // returns the answer
+			stop func(t *testing.T, at string) string // returns the answer
 			want string
 			task bool // it got the request
 		}{
-			"in a record": {func() string {
-				c := secure()
+			"in a record": {func(t *testing.T, at string) string {
+				c := secure(t, at)
 				defer c.Close()
 				_, _ = io.WriteString(c.NetConn(), "\x17\x03\x03\x00\x40x")
 				b, _ := io.ReadAll(c)
 				return string(b)
 			}, "", false},
-			"in the head": {func() string {
-				c := secure()
+			"in the head": {func(t *testing.T, at string) string {
+				c := secure(t, at)
 				defer c.Close()
 				_, _ = io.WriteString(c, post[:30])
 				b, _ := io.ReadAll(c)
 				return string(b)
 			}, "", false},
-			"in the body": {func() string {
-				c := secure()
+			"in the body": {func(t *testing.T, at string) string {
+				c := secure(t, at)
 				defer c.Close()
 				_, _ = io.WriteString(c, post)
 				b, _ := io.ReadAll(c)
 				return string(b)[:12]
 			}, "HTTP/1.1 408", true},
-			"in the body of a stream": {func() string {
+			"in the body of a stream": {func(t *testing.T, at string) string {
 				c := dial2(t, at)
 				defer c.Conn.Close()
 				_ = c.ask(1, "POST", false)
@@ -159,7 +154,16 @@ func TestSlowClients(t *testing.T) {
 			}, "408", true},
 		} {
 			t.Run(name+" to "+strings.TrimPrefix(target.TaskId, "s/"), func(t *testing.T) {
-				if got := c.stop(); got != c.want {
+				// Only the limit that has to expire is short, so that the steps before it may take any time.
+				p, at := start(t), free(t)
+				if c.task {
+					p.Limits.Body = 100 * time.Millisecond
+				} else {
+					p.Limits.Request = 500 * time.Millisecond
+				}
+				certify(t, p, "shop.test")
+				dialable(t, p, ruled(at, api.ProtocolHTTPS, &api.Rule{Host: "shop.test", Path: "/"}, target))
+				if got := c.stop(t, at); got != c.want {
 					t.Errorf("answered by %q, want %q", got, c.want)
 				}
 				if c.task {
