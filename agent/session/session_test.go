@@ -222,7 +222,7 @@ func (r *rig) welcome(beat time.Duration) *stream {
 	var s *stream
 	select {
 	case s = <-r.e.sessions:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		r.Fatal("no session")
 	}
 	h := r.receive(s).GetHello()

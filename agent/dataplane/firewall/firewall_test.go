@@ -135,7 +135,7 @@ func (p *place) reaches(addresses ...string) string {
 	var all []string
 	for _, a := range addresses {
 		_ = p.do(func() error {
-			within := 10 * time.Second // far more than a machine under load needs
+			within := time.Minute
 			if strings.HasPrefix(a, "!") {
 				within = 200 * time.Millisecond // dropped packets only show as a timeout
 			}

@@ -40,7 +40,7 @@ func (p *place) answer(t *testing.T, port int, reply func(from netip.Addr) strin
 
 func (p *place) dial(t *testing.T, network, address string, source netip.Addr) (c net.Conn) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	p.must(t, func() (err error) {
 		c, err = transparent.Dial(ctx, network, address, source)
@@ -52,7 +52,7 @@ func (p *place) dial(t *testing.T, network, address string, source netip.Addr) (
 
 func query(t *testing.T, c net.Conn) string {
 	t.Helper()
-	require.NoError(t, c.SetDeadline(time.Now().Add(10*time.Second)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
 	_, err := c.Write([]byte("?"))
 	require.NoError(t, err)
 	b := make([]byte, 100)

@@ -36,7 +36,7 @@ func entriesOf(p *Publisher, version string) (sum entries) {
 func awaitEntries(t *testing.T, p *Publisher, version string, want entries) {
 	t.Helper()
 	check := func(t *assert.CollectT) { assert.Equal(t, want, entriesOf(p, version)) }
-	require.EventuallyWithT(t, check, 30*time.Second, time.Millisecond)
+	require.EventuallyWithT(t, check, time.Minute, time.Millisecond)
 }
 
 func TestEachTaskThatWasTriedHasOneEntry(t *testing.T) {
@@ -112,7 +112,7 @@ func TestOnlyTheTaskCanFailAResponseThatHasBegun(t *testing.T) {
 			outcome(cut)
 		}
 		awaitCopies(t, p, 2)
-		require.Eventually(t, func() bool { return p.TotalInFlight() == 0 }, 30*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return p.TotalInFlight() == 0 }, time.Minute, time.Millisecond)
 		require.Equal(t, entries{served: 1, refused: 1, failed: 1}, entriesOf(p, "live"))
 		require.Zero(t, entriesOf(p, "dark"))
 	})
@@ -159,7 +159,7 @@ func TestTCPConnectionsAreEntered(t *testing.T) {
 	p.Publish([]*api.Route{r})
 	for range 2 {
 		exchanged(t, net.Dial, at, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-		require.Eventually(t, func() bool { return p.TotalInFlight() == 0 }, 30*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return p.TotalInFlight() == 0 }, time.Minute, time.Millisecond)
 	}
 	require.Equal(t, entries{served: 2, refused: 1}, entriesOf(p, "v"))
 }

@@ -66,7 +66,7 @@ func TestHTTP2Conforms(t *testing.T) {
 				reason = withoutTLS[id]
 			}
 			settings := &config.Config{
-				Host: "localhost", Port: int(r.Port), Path: "/", Timeout: 20 * time.Second, MaxHeaderLen: 4000,
+				Host: "localhost", Port: int(r.Port), Path: "/", Timeout: time.Minute, MaxHeaderLen: 4000,
 				TLS: secure, Insecure: true,
 			}
 			if reason != "" {

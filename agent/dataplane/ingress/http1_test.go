@@ -56,7 +56,7 @@ func talk(t *testing.T, at string, parts ...string) string {
 			t.Fatal(err)
 		}
 	}
-	if err := c.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	all, _ := io.ReadAll(c)

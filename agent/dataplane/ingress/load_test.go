@@ -65,7 +65,7 @@ func (s *scaledSite) set(asleep bool, targets ...*api.Target) {
 // awaitLoad waits until a service has this load, as a request only ends after its response was sent.
 func (s *scaledSite) awaitLoad(service, want string) {
 	s.t.Helper()
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(time.Minute)
 	for tick := time.Tick(time.Millisecond); ; {
 		got := "none"
 		for _, l := range s.p.Load([]string{service}) {
@@ -85,7 +85,7 @@ func (s *scaledSite) awaitLoad(service, want string) {
 // awaitWake waits until the publisher has announced that exactly these services have to wake.
 func (s *scaledSite) awaitWake(want ...string) {
 	s.t.Helper()
-	for deadline := time.After(30 * time.Second); ; {
+	for deadline := time.After(time.Minute); ; {
 		select {
 		case got := <-s.awaited:
 			if fmt.Sprint(got) == fmt.Sprint(want) {

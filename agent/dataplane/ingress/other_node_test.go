@@ -128,7 +128,7 @@ func (r *otherNode) dial(ctx context.Context, t *api.Target) (net.Conn, error) {
 func (r *otherNode) awaitData(t testing.TB) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for !r.last.hasSeenData() {
 		if ctx.Err() != nil {

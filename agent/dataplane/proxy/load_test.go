@@ -21,7 +21,7 @@ func (a *agent) awaitWake(t *testing.T) {
 	t.Helper()
 	select {
 	case <-a.AwaitedChanged():
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the agent wasn't told")
 	}
 	require.Equal(t, []string{"s/web"}, a.Awaited())

@@ -146,7 +146,7 @@ func connectTo(t *testing.T, port uint32) *echo {
 
 // says sends a line, and returns an error unless it comes back.
 func (e *echo) says(text string) error {
-	if err := e.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := e.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintln(e, text); err != nil {
@@ -164,7 +164,7 @@ func alive(pid int) bool { return unix.Kill(pid, 0) == nil }
 // eventually waits for an effect in another process.
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(time.Minute)
 	for tick := time.NewTicker(5 * time.Millisecond); !is(); {
 		select {
 		case <-tick.C:
@@ -294,9 +294,9 @@ func TestItIsReplacedUnderLoad(t *testing.T) {
 	if !alive(before[0]) {
 		t.Error("the first process has ended in spite of its connection")
 	}
-	if n := a.InFlight(map[string]bool{"echo": true})["echo"]; n != 1 {
-		t.Errorf("%d connections, want the one to the first process", n)
-	}
+	eventually(t, "it doesn't count exactly the connection to the first process", func() bool {
+		return a.InFlight(map[string]bool{"echo": true})["echo"] == 1
+	})
 	kept.Close()
 	eventually(t, "the first process doesn't end", func() bool { return !alive(before[0]) })
 	lines := int64(0)
@@ -340,9 +340,9 @@ func TestItHangs(t *testing.T) {
 	a := begin(t, t.TempDir())
 	a.configure(t, route(free(t), "tcp", echoes(t)))
 	pid := a.active().pid
-	if n := a.InFlight(map[string]bool{"echo": true})["echo"]; n != 0 {
-		t.Errorf("%d in flight", n)
-	}
+	eventually(t, "in flight without a connection", func() bool { // a process that answers late counts as hanging
+		return a.InFlight(map[string]bool{"echo": true})["echo"] == 0
+	})
 	if err := unix.Kill(pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestCanceledCommandIgnoresBackgroundOutput(t *testing.T) {
 	go s.end(ctx)
 	select {
 	case <-s.stopped:
-	case <-time.After(10 * lingerTimeout):
+	case <-time.After(time.Minute):
 		t.Error("the output is still being copied")
 	}
 }

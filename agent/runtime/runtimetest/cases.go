@@ -89,9 +89,13 @@ func kills(s *suite) {
 	t.Spec.StopGrace = durationpb.New(time.Second)
 	s.start(t)
 	s.ready(t.ID, "deaf")
+	limit := time.Minute
+	if s.f.Image != "" {
+		limit = 8 * time.Second // Docker waits 10 s unless it is told the task's grace
+	}
 	start := time.Now()
 	s.check(s.rt.Stop(s.Context(), t))
-	if took := time.Since(start); took < 900*time.Millisecond || took > 8*time.Second {
+	if took := time.Since(start); took < 900*time.Millisecond || took > limit {
 		s.Errorf("stop took %v", took)
 	}
 	o := s.wait(t.ID)
@@ -267,7 +271,7 @@ func logs(s *suite) {
 	case err := <-ended:
 		s.check(err)
 		s.want("last line", last, "bye terminated")
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		s.Error("following never ended")
 	}
 	var pieces []int

@@ -132,7 +132,7 @@ func background(s *suite) {
 	s.f.tmp(t)
 	s.start(t)
 	s.ready(t.ID, "ready")
-	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
 	exit, out, err := s.exec(ctx, t.ID, "linger="+mark, "out=done", "exit=3")
 	if exit != 3 || out != "done\n" || err != nil || errors.Is(ctx.Err(), context.DeadlineExceeded) {

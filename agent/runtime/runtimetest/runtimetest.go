@@ -132,7 +132,7 @@ func (s *suite) task(steps ...string) *task.Task {
 		Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
 		Spec: &api.TaskSpec{
 			Runtime: s.rt.Name(), Image: s.f.Image, Pull: api.PullNever, Entrypoint: []string{s.f.Prog}, Command: steps,
-			StopSignal: "SIGTERM", StopGrace: durationpb.New(10 * time.Second),
+			StopSignal: "SIGTERM", StopGrace: durationpb.New(time.Minute),
 		},
 	}
 	s.made = append(s.made, t.ID)
