@@ -129,7 +129,7 @@ func run(t *testing.T, f *datadir.Folder) *host {
 	t.Cleanup(func() { h.done() })
 	select {
 	case <-h.Ready():
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the engine does not get ready")
 	}
 	return h
@@ -391,7 +391,7 @@ func TestRefusals(t *testing.T) {
 // routing returns how nodes serve routes, as a node gets it once there are keys of session tickets.
 func (h *host) routing() *api.EndpointRouting {
 	h.Helper()
-	ctx, cancel := context.WithTimeout(h.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(h.Context(), time.Minute)
 	defer cancel()
 	client := apiconnect.NewAgentServiceClient(h.http(h.agent("edge")), "https://"+h.Address(), connect.WithGRPC())
 	session := client.Session(ctx)

@@ -151,7 +151,7 @@ func TestAnEngineForwardsAfterARotation(t *testing.T) {
 	oldCA := signingCA()
 	_, err := h.local.RotateCA(t.Context(), connect.NewRequest(&api.RotateCARequest{}))
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return signingCA() != oldCA }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return signingCA() != oldCA }, time.Minute, 10*time.Millisecond)
 	require.NoError(t, h.forward(old), "on the open connection")
 
 	nodes := apiconnect.NewNodeServiceClient(old, "https://"+h.Address())

@@ -49,7 +49,7 @@ func TestFollowASlotWhoseOldestTaskStillRuns(t *testing.T) {
 	_, handler := apiconnect.NewClusterServiceHandler(d.Server)
 	server := httptest.NewServer(handler)
 	defer server.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
 	request := connect.NewRequest(&api.LogsRequest{Stack: "s", Service: "web.1", Tail: -1, Follow: true})

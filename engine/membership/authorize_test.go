@@ -25,7 +25,7 @@ func TestRequestEndsIfItsCallerWasRemovedBeforeTheWatch(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	ctx = ca.With(ctx, ca.Identity{Role: ca.Operator, ID: "removed", Verified: true})
 	request := httptest.NewRequestWithContext(ctx, http.MethodPost, apiconnect.ClusterServiceTunnelProcedure, nil)

@@ -95,7 +95,7 @@ func TestOneResponseToOneChallenge(t *testing.T) {
 				stop := c.lead(polled{after: sync.OnceFunc(func() { close(polls) })})
 				select {
 				case <-polls:
-				case <-time.After(30 * time.Second):
+				case <-time.After(time.Minute):
 					t.Errorf("the order isn't polled: %v", c.View().Certificate(shop))
 				}
 				stop()

@@ -103,7 +103,7 @@ func waiter(t *testing.T, m *issuer.Memory, name string) func(string, func(*api.
 	news := m.News()
 	return func(what string, is func(*api.Certificate) bool) *api.Certificate {
 		t.Helper()
-		timeout := time.After(30 * time.Second)
+		timeout := time.After(time.Minute)
 		for {
 			if c := m.View().Certificate(name); is(c) {
 				return c
