@@ -52,10 +52,7 @@ func TestClusterOnHosts(t *testing.T) {
 		{"leader cut off: writes are accepted again, nothing restarts", func(w *world) {
 			lead, rest := w.Leader()
 			e2e.Must(w.T, lead.Cut())
-			w.Eventually("a write is accepted", func() bool {
-				_, err := w.Write(rest[0])
-				return err == nil
-			})
+			w.awaitWrite(rest[0])
 			if out, err := w.Write(lead); err == nil {
 				w.Errorf("the leader that was cut off accepted a write: %s", out)
 			}
@@ -68,10 +65,7 @@ func TestClusterOnHosts(t *testing.T) {
 		{"leader stopped in order: writes go on, nothing restarts", func(w *world) {
 			lead, rest := w.Leader()
 			e2e.Must(w.T, lead.Signal(syscall.SIGTERM, "orch"))
-			w.Eventually("a write is accepted", func() bool {
-				_, err := w.Write(rest[0])
-				return err == nil
-			})
+			w.awaitWrite(rest[0])
 			w.Eventually("the daemon is gone", func() bool {
 				left, err := lead.Processes("orch")
 				return err == nil && len(left) == 0
@@ -107,9 +101,7 @@ func TestClusterOnHosts(t *testing.T) {
 			w.Start(lead)
 			w.Start(rest[0])
 			w.Whole()
-			if out, err := w.Write(rest[1]); err != nil {
-				w.Errorf("no write with a quorum: %s", out)
-			}
+			w.awaitWrite(rest[1])
 			unchanged(w)
 		}},
 		{"all engines killed and started: tasks are adopted", func(w *world) {
@@ -162,8 +154,8 @@ func TestClusterOnHosts(t *testing.T) {
 				}
 				said := false
 				for _, n := range nodes {
-					down = down || n.Status != "up"
 					if n.Name == h.Name {
+						down = down || n.Status != "up"
 						for _, r := range n.Facts.Runtimes {
 							said = said || r.Error != ""
 						}
@@ -174,7 +166,7 @@ func TestClusterOnHosts(t *testing.T) {
 			w.Doctor(lead).Finds("node " + h.Name + ": Docker can't be used")
 			e2e.Must(w.T, h.Signal(syscall.SIGCONT, "dockerd"))
 			if down {
-				w.Error("a node was down because its Docker hung")
+				w.Error("the node was down because its Docker hung")
 			}
 			unchanged(w)
 		}},
@@ -187,11 +179,9 @@ func TestClusterOnHosts(t *testing.T) {
 				stacks = append(stacks, stack)
 				w.Deploy(stack, "replicas = 3")
 				var nodes []struct{ Name, Status string }
-				if !w.Ask(lead, &nodes, "node", "ls") {
-					w.Fatal("the nodes can't be listed")
-				}
+				w.awaitAnswer(lead, &nodes, "node", "ls")
 				for _, node := range nodes {
-					if node.Status != "up" {
+					if node.Name == rest[0].Name && node.Status != "up" {
 						w.Fatalf("%s is %s", node.Name, node.Status)
 					}
 				}

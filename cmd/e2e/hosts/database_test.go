@@ -81,5 +81,5 @@ func (w *world) restoresDatabase(db *database.Database) {
 	if acknowledged, lost, err := db.Lost(ctx); err != nil || lost > 0 {
 		t.Errorf("%d of %d rows are lost; %v", lost, acknowledged, err)
 	}
-	w.Orch(first, "doctor")
+	w.Doctor(first).Healed()
 }

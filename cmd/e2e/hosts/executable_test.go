@@ -109,7 +109,7 @@ func TestOldestDocker(t *testing.T) {
 			return ok
 		})
 	}
-	written, _ := w.get(w.Hosts[2], "http://n3:8080/file?path=/data/tags")
+	written, _ := w.getWithin(e2e.Awaited, w.Hosts[2], "http://n3:8080/file?path=/data/tags")
 	require.Regexp(t, "^1+2+$", written) // a request may have been repeated
 	w.Eventually("the network works", func() bool { return w.Command(w.Hosts[0], "network", "check").Run() == nil })
 	w.Remove("data")

@@ -79,7 +79,7 @@ func (w *world) entered() {
 	if out := w.Orch(from, "exec", "shell/a."+node.Name, "echo", "new"); out != "new\n" {
 		w.Errorf("a new command printed %q", out)
 	}
-	if _, ok := w.get(from, "http://127.0.0.1:18888/"); !ok {
+	if _, ok := w.getWithin(e2e.Awaited, from, "http://127.0.0.1:18888/"); !ok {
 		w.Error("no new connection")
 	}
 	shell.says("after", "after")

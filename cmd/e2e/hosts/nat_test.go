@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"orch/cmd/e2e"
 	"orch/cmd/internal/testhosts"
@@ -21,7 +22,12 @@ const farText = `stack("far", services = [service("web", image = %q, mode = "glo
 // get requests a URL from a host, as those behind NAT can only be reached from there. text is the first word of the
 // response: the container's id.
 func (w *world) get(h *testhosts.Host, url string) (text string, ok bool) {
-	out, err := e2e.On(w.T, h, "curl", "-sf", "-m", "3", url).Output()
+	return w.getWithin(3*time.Second, h, url)
+}
+
+// getWithin is like get, with another timeout. A request that isn't repeated needs a long one.
+func (w *world) getWithin(timeout time.Duration, h *testhosts.Host, url string) (text string, ok bool) {
+	out, err := e2e.On(w.T, h, "curl", "-sf", "-m", fmt.Sprint(timeout.Seconds()), url).Output()
 	words := strings.Fields(string(out))
 	if err != nil || len(words) == 0 {
 		return "", false

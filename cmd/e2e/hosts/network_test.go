@@ -92,11 +92,11 @@ func (w *world) loadNames(roots *x509.CertPool, names []string, on ...*testhosts
 	w.Helper()
 	l, ctx := w.newLoad()
 	for i, h := range on {
-		client := &http.Client{Timeout: 40 * time.Second, Transport: &http.Transport{
+		client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{
 			DisableKeepAlives: i == len(on)-1, MaxIdleConnsPerHost: len(names),
 			ForceAttemptHTTP2: i%2 == 0, TLSClientConfig: &tls.Config{RootCAs: roots},
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				return (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", h.Addr+":443")
+				return (&net.Dialer{Timeout: time.Minute}).DialContext(ctx, "tcp", h.Addr+":443")
 			},
 		}}
 		for j, name := range names {

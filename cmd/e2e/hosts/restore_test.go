@@ -111,7 +111,10 @@ func TestEverythingComesBackFromNothing(t *testing.T) {
 	require.Equal(t, password, readPassword())
 	e2e.Says(t, o.run(0, "node", "inspect", "n2"), "disk", "ssd")
 	require.Equal(t, 2, strings.Count(o.run(0, "cluster", "info"), "voter"))
-	o.run(0, "--context", "colleague", "doctor")
+	asColleague := func(args ...string) *e2e.Cmd {
+		return o.command(append([]string{"--context", "colleague"}, args...)...)
+	}
+	e2e.Doctor{T: t, Command: asColleague}.Healed()
 }
 
 const notesPlaybook = `

@@ -43,9 +43,7 @@ stack("rolled", services = [service("web", image = %q, replicas = 6, stop_grace 
 	e2e.Must(w.T, run.Start())
 	under := func(h int) *worldRollout {
 		var all []worldRollout
-		if !w.Ask(rest[h], &all, "rollout", "ls") {
-			return nil
-		}
+		w.awaitAnswer(rest[h], &all, "rollout", "ls")
 		i := slices.IndexFunc(all, func(r worldRollout) bool { return r.ServiceID == "rolled/web" })
 		if i < 0 {
 			return nil

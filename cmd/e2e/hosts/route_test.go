@@ -97,7 +97,7 @@ func (w *routed) certificates(h *testhosts.Host) map[string]certificate {
 		Certificate certificate
 	}
 	all := map[string]certificate{}
-	w.Ask(h, &rows, "route", "ls")
+	w.awaitAnswer(h, &rows, "route", "ls")
 	for _, r := range rows {
 		all[r.Host] = r.Certificate
 	}
@@ -156,10 +156,7 @@ func (w *routed) orderedOnce() {
 		})
 	})
 	e2e.Must(w.T, lead.Cut())
-	w.Eventually("another engine leads", func() bool {
-		_, err := w.Write(rest[0])
-		return err == nil
-	})
+	w.awaitWrite(rest[0])
 	w.ca.Release()
 	w.Eventually("all names have certificates", func() bool { return each(w.certificates(rest[0]), 4, valid) })
 	w.Doctor(rest[0]).Finds("node " + lead.Name + ": it has been down")

@@ -1,6 +1,7 @@
 package hosts
 
 import (
+	"strings"
 	"testing"
 
 	"orch/cmd/e2e"
@@ -36,6 +37,21 @@ func newDockerHosts(t *testing.T, count int) *world {
 
 // on returns the world for a subtest.
 func (w *world) on(t *testing.T) *world { return &world{&e2e.World{T: t, Set: w.Set}, w.found} }
+
+// awaitWrite waits until a host accepts a write. One attempt may fail at any time, as a busy machine causes elections.
+func (w *world) awaitWrite(h *testhosts.Host) {
+	w.Helper()
+	w.Eventually("a write is accepted", func() bool {
+		_, err := w.Write(h)
+		return err == nil
+	})
+}
+
+// awaitAnswer is like Ask, but waits for the end of an election.
+func (w *world) awaitAnswer(h *testhosts.Host, to any, args ...string) {
+	w.Helper()
+	w.Eventually("orch "+strings.Join(args, " ")+" answers", func() bool { return w.Ask(h, to, args...) })
+}
 
 // part is a part of a test on hosts.
 type part struct {

@@ -153,7 +153,7 @@ func (d *Database) Orch(ctx context.Context, args ...string) (string, error) {
 
 // Query runs statements on a connection of their own, and returns the first column of their rows.
 func (d *Database) Query(ctx context.Context, sql string) ([]string, error) {
-	c, err := Dial(ctx, d.load.addrs[0])
+	c, err := dial(ctx, d.load.addrs[0], patience, patience)
 	if err != nil {
 		return nil, err
 	}

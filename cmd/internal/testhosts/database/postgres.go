@@ -19,14 +19,18 @@ type Conn struct {
 	release func() bool
 }
 
-// Dial returns a connection that ends with ctx.
+// Dial returns a connection that ends with ctx. It gives up soon, so that a client can try another host.
 func Dial(ctx context.Context, addr string) (*Conn, error) {
-	tcp, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
+	return dial(ctx, addr, time.Second, 10*time.Second)
+}
+
+func dial(ctx context.Context, addr string, connectTimeout, loginTimeout time.Duration) (*Conn, error) {
+	tcp, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	c := &Conn{tcp: tcp, in: bufio.NewReader(tcp), release: context.AfterFunc(ctx, func() { tcp.Close() })}
-	if _, err := c.exchange("", "\x00\x03\x00\x00user\x00postgres\x00\x00", 10*time.Second); err != nil {
+	if _, err := c.exchange("", "\x00\x03\x00\x00user\x00postgres\x00\x00", loginTimeout); err != nil {
 		c.Close()
 		return nil, err
 	}
