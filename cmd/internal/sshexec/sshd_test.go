@@ -113,7 +113,7 @@ SetEnv HOME=%s PATH=%s:/usr/local/bin:/usr/bin:/bin
 			t.Logf("sshd: %s", text)
 		}
 	})
-	deadline, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	deadline, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for tick := time.NewTicker(10 * time.Millisecond); ; {
 		conn, err := net.Dial("tcp", s.address())

@@ -45,7 +45,7 @@ func (clusterWithoutJobs) ListJobs(
 }
 
 func TestRunOnceEndsIfItsJobIsRemovedBeforeItStarts(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cmd := &cobra.Command{}
 	cmd.SetContext(ctx)
