@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"orch/cmd/internal/socket"
 	"orch/internal/testneed"
 )
 
@@ -82,7 +83,20 @@ func (c *Local) Start() {
 	Must(c.T, c.Engine.Start())
 	c.ended = make(chan error, 1)
 	go func(cmd *Cmd, ended chan<- error) { ended <- cmd.Wait() }(c.Engine, c.ended)
-	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
+	c.AwaitCluster()
+}
+
+// AwaitCluster waits until a daemon that is starting responds to commands.
+func (c *Local) AwaitCluster() {
+	c.Helper()
+	c.Eventually("the cluster answers", func() bool {
+		conn, err := socket.Dial(c.Context(), c.Home) // this costs much less than a command that fails
+		if err != nil {
+			return false
+		}
+		conn.Close()
+		return c.Command("cluster", "info").Run() == nil
+	})
 }
 
 // Kill kills the engine that Start has started.

@@ -34,7 +34,7 @@ func TestFilesOfTheCaller(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	e2e.Must(t, mine.SetReadDeadline(time.Now().Add(10*time.Second)))
+	e2e.Must(t, mine.SetReadDeadline(time.Now().Add(e2e.Awaited)))
 	if _, err := mine.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("somebody still has it open: %v", err)
 	}
@@ -106,20 +106,23 @@ stack("crash", services = [
 	before := c.Tasks()
 	steady := func(when string) {
 		t.Helper()
+		tasks := c.Tasks()
 		for _, id := range []string{"crash/steady.1#1", "crash/steady.2#1"} {
-			now := c.Tasks()[id]
+			now := tasks[id]
 			if now.Status.RuntimeID != before[id].Status.RuntimeID || now.Status.RuntimeID == "" {
 				t.Fatalf("%s: %s was touched: %+v, was %+v", when, id, now, before[id])
 			}
 		}
 	}
 	acknowledged := 1
-	for round := range 10 {
+	// The engine dies when it is idle, after it has acknowledged a release, while it resumes that release, and while a
+	// release may be on its way.
+	for round := range 4 {
 		when := fmt.Sprintf("round %d", round)
 		endUpdate := func() bool { return false }
 		if round%2 == 1 {
 			// On a busy machine, the engine would always be dead before the release is sent.
-			endUpdate = startUpdate(c, round%4 == 1, path, "--set", fmt.Sprint("word=w", round))
+			endUpdate = startUpdate(c, round == 1, path, "--set", fmt.Sprint("word=w", round))
 		}
 		pause := time.NewTimer(time.Duration(r.IntN(300)) * time.Millisecond)
 		<-pause.C
@@ -193,7 +196,7 @@ func TestDownFinishesTheCleanup(t *testing.T) {
 	c.Kill()
 	agent := c.Command("agent", "--no-agent")
 	e2e.Must(t, agent.Start())
-	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
+	c.AwaitCluster()
 	if out := c.Orch("down"); !strings.Contains(out, "Stopping all tasks") {
 		t.Errorf("it didn't start the cluster again to clean up:\n%s", out)
 	}
@@ -210,7 +213,7 @@ func TestDownWithLockedKeys(t *testing.T) {
 	c.Kill()
 	agent := c.Command("agent")
 	e2e.Must(t, agent.Start())
-	c.Eventually("the cluster answers", func() bool { return c.Command("cluster", "info").Run() == nil })
+	c.AwaitCluster()
 	c.Orch("cluster", "autolock", "on")
 	c.Eventually("the keys are locked", func() bool {
 		f, err := datadir.Read(c.Home)

@@ -54,7 +54,7 @@ func TestAShellInATask(t *testing.T) {
 	if err := pty.Setsize(p.Terminal, &pty.Winsize{Cols: 90, Rows: 20}); err != nil {
 		t.Fatal(err)
 	}
-	p.Types("until stty size | grep 20.90; do sleep 0.01; done\r")
+	p.Types("until stty size | grep 20.90; do sleep 0.1; done\r")
 	p.Sees("20 90")
 	p.Types("(exit 3)\r\x04") // Ctrl-D
 	var exit *exec.ExitError

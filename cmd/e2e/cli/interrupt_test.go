@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"orch/cmd/e2e"
 )
@@ -26,31 +25,28 @@ func TestInterruptEndsCommands(t *testing.T) {
 			if err := syscall.Mkfifo(file, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), e2e.Awaited)
 			defer cancel()
 			cmd := e2e.Logged(t, exec.CommandContext(ctx, e2e.Orch(), command, file))
 			cmd.Env = []string{"HOME=" + dir, "ORCH_HOME=" + dir}
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			tick := time.NewTicker(5 * time.Millisecond)
-			defer tick.Stop()
 			var born []string
-			for len(born) == 0 && ctx.Err() == nil {
-				<-tick.C
+			e2e.Becomes(e2e.Awaited, func() bool {
 				born = children(cmd.Process.Pid)
-			}
+				return len(born) > 0
+			})
 			cmd.Process.Signal(syscall.SIGTERM)
 			cmd.Wait()
 			if code := cmd.ProcessState.ExitCode(); code != 130 {
 				t.Errorf("it ended with %v, want exit code 130", cmd.ProcessState)
 			}
 			gone := func(pid string) bool { _, err := os.Stat("/proc/" + pid); return err != nil }
-			for born = slices.DeleteFunc(born, gone); len(born) > 0 && ctx.Err() == nil; {
-				<-tick.C
+			if !e2e.Becomes(e2e.Awaited, func() bool {
 				born = slices.DeleteFunc(born, gone)
-			}
-			if len(born) > 0 {
+				return len(born) == 0
+			}) {
 				t.Errorf("processes %v are left", born)
 			}
 		})

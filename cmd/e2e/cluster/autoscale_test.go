@@ -65,7 +65,7 @@ func fetch(url string) string {
 const sleepingShop = `
 def server(name, number, env = {}, **rest):
     return service(name, command = [%q, %q], env = env | {%q: str(number)},
-        health = health.http("/health", port = number, interval = "200ms", start_period = "1m"),
+        health = health.http("/health", port = number, interval = "200ms", start_period = "10m"),
         update = rollout(monitor = "0s"), **rest)
 
 db = server("db", %[4]d, ports = [%[4]d], replicas = autoscale(min = 0, max = 1))
@@ -141,7 +141,7 @@ const idleWorker = `
 def none(s):
     return 0
 
-stack("clock", services = [service("idle", command = ["sleep", "60"], update = rollout(monitor = "0s"),
+stack("clock", services = [service("idle", command = ["sleep", "600"], update = rollout(monitor = "0s"),
     replicas = autoscale(min = 0, max = 1, policy = none, down_after = "1s"))])
 `
 

@@ -85,7 +85,7 @@ func TestQuorumLost(t *testing.T) {
 	f := newFleet(t)
 	f.three()
 	f.up("n1", "n1", "n2", "n3")
-	f.deploy("n1", 3)
+	f.deploy("n1", 3, `reschedule_after = "1h"`) // however long the restart of a node takes
 	before := f.tasks("n1")
 	f.kill("n2")
 	f.kill("n3")

@@ -47,9 +47,9 @@ func TestForcedLeaveTakesNoTasks(t *testing.T) {
 	stopping := filepath.Join(f.dir, "stopping")
 	playbook := fmt.Sprintf(`
 here = dict(runtime = "process", constraints = ["node.role == worker"], update = rollout(monitor = "0s"))
-script = "trap 'touch $0; while [ -e $0 ]; do sleep 0.05; done; exit' TERM; touch $0.ready; sleep %[2]s & wait"
+script = "trap 'touch $0; while [ -e $0 ]; do sleep 0.2; done; exit' TERM; touch $0.ready; sleep %[2]s & wait"
 stack("leaving", services = [
-    service("slow", command = ["sh", "-c", script, %[1]q], stop_grace = "1m", at_most_one = True, **here),
+    service("slow", command = ["sh", "-c", script, %[1]q], stop_grace = "10m", at_most_one = True, **here),
     service("late", command = ["sleep", %[2]q], replicas = 0, **here),
 ])`, stopping, f.word)
 	e2e.Must(t, os.WriteFile(filepath.Join(f.dir, "leaving.star"), []byte(playbook), 0o600))

@@ -103,9 +103,13 @@ func TestComposeProjects(t *testing.T) {
 					return err == nil && a.Body.Close() == nil && a.StatusCode == http.StatusOK
 				})
 			}
+			logs := ""
 			for want := range strings.Lines(e2e.Read(t, filepath.Join(dir, "logs"))) {
 				c.Eventually("the logs have "+want, func() bool {
-					return strings.Contains(c.Orch("logs", name), strings.TrimSpace(want))
+					if !strings.Contains(logs, strings.TrimSpace(want)) {
+						logs = c.Orch("logs", name)
+					}
+					return strings.Contains(logs, strings.TrimSpace(want))
 				})
 			}
 			e2e.Says(t, c.Orch(run...), "unchanged")

@@ -48,13 +48,13 @@ stack("crash", services = [
 		c.Orch("run", path, "--set", fmt.Sprint("word=w", round+1))
 	}
 	c.Eventually("two ready tasks", func() bool {
-		n := 0
-		for _, task := range c.Tasks() {
+		n, tasks := 0, c.Tasks()
+		for _, task := range tasks {
 			if task.Status.Ready {
 				n++
 			}
 		}
-		return n == 2 && len(c.Tasks()) == 2
+		return n == 2 && len(tasks) == 2
 	})
 	c.Orch("down")
 	if left := containers(); len(left) != 0 {
