@@ -11,16 +11,15 @@ other-binaries := $(filter-out bin/orch-$(native),$(ARCHES:%=bin/orch-linux-%))
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null)
 build-orch = CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./cmd/orch
 export CGO_ENABLED ?= 0
-# With the same flags, the program, the tests and what they build share Go's cache.
-export GOFLAGS += -trimpath
+# With the same flags, the program, the tests and what they build share Go's cache. All of them are linked
+# without debug information, so the compiler needn't write it.
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 # The same commit gets the same verdict. `make search` tries other seeds.
 export RAPID_SEED ?= 1
 
 .DEFAULT_GOAL := all
 .PHONY: all install uninstall dist help demo build check check-tags lint fmt docs screenshots proto clean FORCE \
-	test test-tour test-packages test-e2e test-all test-race test-race-core test-hosts test-hosts-core \
-	test-browser test-install test-arm64 test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
-	test-changed search-sequences compare bench bench-cluster bench-network bench-scale soak
+	test test-changed test-all search slowest search-sequences compare bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -64,6 +63,9 @@ bin/demo: FORCE
 bin/prog: FORCE
 	CGO_ENABLED=0 go build -ldflags '-s -w' -o $@ ./agent/runtime/runtimetest/testdata/prog
 
+# The compiler and the simulations keep little and make much garbage.
+check lint test search bin/orch bin/demo: export GOGC ?= 400
+
 # The programs that tests run are built once for all packages.
 test-programs := bin/orch bin/prog
 test-env = ORCH_TEST_BIN='$(CURDIR)/bin' ORCH_TEST_PROG='$(CURDIR)/bin/prog'
@@ -73,8 +75,8 @@ check: lint $(test-programs) ## gofmt, vet, staticcheck and the fast tests: befo
 	$(if $(filter test,$(MAKECMDGOALS)),,$(test-env) go test -short -vet=off -p 4 ./...)
 
 # $(call cross-vet,OS,ARCH) vets the packages that orch links on another platform, with their tests. The tests of
-# cmd/orch itself need Linux, so its other files are named.
-cross-vet = export GOOS=$(1) GOARCH=$(2) CGO_ENABLED=0; \
+# cmd/orch itself need Linux, so its other files are named. What is compiled for that never runs, so it isn't optimized.
+cross-vet = export GOOS=$(1) GOARCH=$(2) CGO_ENABLED=0 GOFLAGS="-trimpath '-gcflags=all=-dwarf=false -N -l'"; \
 	go vet $$(go list -deps ./cmd/orch | grep '^orch/' | grep -vx orch/cmd/orch) && \
 	go vet $$(go list -f '{{range .GoFiles}}cmd/orch/{{.}} {{end}}' ./cmd/orch)
 
@@ -86,107 +88,61 @@ lint:
 	$(call cross-vet,linux,arm64)
 	go tool staticcheck ./...
 
-# $(call packages,A,B) lists the packages of A that aren't in B.
-packages = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
-# $(call run-tests,ARGUMENTS) runs `go test`, and keeps the results in bin/TARGET.json. RUN=PATTERN selects tests.
-# A pattern that is copied from the source of a Markdown table has \| for |, and would select none.
-run-tests = $(test-env) GORACE=atexit_sleep_ms=0 \
-	go tool gotestsum $(report) --format-hide-empty-pkg --jsonfile bin/$@.json -- \
-	-vet=off -timeout 100m $(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(1)
-report := --format pkgname
-
-with-hosts := ./cmd/e2e/hosts ./cmd/internal/testhosts
-# The packages and tests that `make test` and `make test-e2e` leave to other targets.
-other-packages := $(with-hosts) ./cmd/e2e/arm64 ./cmd/e2e/browser ./cmd/e2e/install ./cmd/e2e/vm
-demo-tests := ^TestTickOn
-# Those that compute on one goroutine or run orch as a program, where the race detector has nothing to find.
-raceless := $(with-hosts) ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... ./engine/spec/... \
-	./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages ./internal/conventions
+# `make test` has every package that these two lists leave, so a new package needs no entry. CI also runs the first
+# list, whose tests spend their time in real programs or in the whole simulated product. The longest come first.
+e2e := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./cmd/internal/bootstrap \
+	./agent/dataplane/firewall ./engine/backup/cluster ./cmd/internal/sshexec ./cmd/search \
+	./agent/backup/probe ./agent/backup/scratch ./engine/api/repository
+# These run when a change calls for them (`make test-changed`), and before a release.
+others := ./cmd/e2e/hosts ./cmd/internal/testhosts ./cmd/e2e/docker ./agent/runtime/docker ./cmd/internal/build \
+	./cmd/e2e/backup ./agent/backup ./internal/restic ./cmd/e2e/library ./cmd/e2e/browser ./cmd/e2e/install \
+	./cmd/e2e/arm64 ./cmd/demo
+# These compute on one goroutine or run orch as a program, so the race detector has nothing to find.
+raceless := ./cmd/internal/testhosts ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... \
+	./engine/spec/... ./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages ./internal/conventions
 # Those whose code or tests start a goroutine or have a mutex.
 concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
 	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
+# $(call except,A,B) lists the packages of A that aren't in B.
+except = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 
-# `make test-e2e` has the packages whose tests spend their time in real programs: orch, Docker, restic, sshd, a firewall
-# or a registry. `make test` has all others, so a new package needs no entry. Several packages run at once, the longest
-# first, because many tests wait more than they compute.
-e2e-packages := ./cmd/e2e/cli ./agent/runtime/docker ./cmd/e2e/cluster ./cmd/e2e/compat ./cmd/e2e/library \
-	./agent/backup ./internal/restic ./agent/dataplane/firewall ./playbooks/packages/fetch ./engine/backup/cluster \
-	./cmd/internal/build ./cmd/internal/sshexec ./cmd/search ./agent/backup/probe ./agent/backup/scratch \
-	./engine/api/repository
-longest := ./agent/dataplane/ingress ./agent/dataplane/proxy ./engine/simulate/simtest ./engine/store ./playbooks/...
-# The tests of cmd/e2e/cli that `make test` runs, and `make test-e2e` therefore leaves out. They need only Go.
-tour-scripts := examples|doc|stacks|secret|exec|logs|explain|rollback|volume_trash|webhook
-tour := ^TestReadme$$|^TestReadmeRoutes$$|^TestScript$$/^($(tour-scripts))$$
+# The tests of cmd/e2e/cli that `make test` runs, and the part e2e therefore leaves out. They need only Go.
+tour := ^TestReadme$$|^TestReadmeRoutes$$|^TestScript$$/^(secret|exec|logs)$$
+longest := ./engine/simulate/simtest ./engine/store ./agent/dataplane/ingress ./agent/dataplane/proxy ./playbooks/...
 
-test: test-tour test-packages $(if $(RACE),test-race) ## the tests of the language, the packages and the simulations, and a dozen end-to-end scripts
+# The arguments of `go test` for each part that has a name. Any other PART is a list of packages.
+part.packages = -p 4 -skip '^TestTickOn' $(call except,$(longest) ./...,$(e2e) $(others) ./cmd/e2e/vm) ./cmd/demo
+part.tour = -parallel 12 ./cmd/e2e/cli $(if $(RUN),,-run '$(tour)')
+part.e2e = -p 2 $(if $(RUN),,-skip '$(tour)') $(e2e)
+part.race = -p 4 -short $(call except,$(concurrent),$(raceless))
+part.race-all = -p 4 $(call except,./...,$(raceless))
+part.hosts = ./cmd/e2e/hosts $(if $(RUN),,-args -core)
+part.others = -p 1 $(others)
+RACE ?= $(filter race race-all,$(PART))
 
-test-tour: report := --format testname
-test-tour: $(test-programs)
+# $(call run-tests,PART) runs `go test`, and keeps the results in bin/test-PART.json, or bin/test.json for a list.
+# A pattern that is copied from the source of a Markdown table has \| for |, and would select none.
+run-tests = $(test-env) $(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0) \
+	go tool gotestsum --format pkgname --format-hide-empty-pkg $(if $(filter race,$(1)),--hide-summary skipped) \
+	--jsonfile bin/test$(if $(part.$(1)),-$(1)).json -- -vet=off -timeout 8h $(if $(RACE),-race) \
+	$(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(if $(PARALLEL),-parallel $(PARALLEL)) \
+	$(or $(part.$(1)),-p 1 $(1))
+
+test: $(test-programs) ## the playbooks, the packages and the README's commands; or PART=e2e, race, hosts or ./PACKAGE
+ifdef PART
+	@$(call run-tests,$(PART))
+else
 	bin/orch test playbooks/
-	@$(call run-tests,./cmd/e2e/cli -parallel 12 $(if $(RUN),,-run '$(tour)'))
+	@$(call run-tests,tour)
+	@$(call run-tests,packages)
+endif
 
-test-packages: $(test-programs)
-	@$(call run-tests,-p 6 -skip '$(demo-tests)' $(call packages,$(longest) ./...,$(e2e-packages) $(other-packages)))
+test-changed: ## the tests outside CI that your changes since BASE=main call for; DRY=1 only prints them
+	@go run ./cmd/changed -base '$(or $(BASE),main)' $(if $(filter-out 0,$(DRY)),-dry-run) \
+		-race '$(call except,./...,$(raceless))' $(others)
 
-test-e2e: $(test-programs) ## the other tests for one machine, with real programs; it lists those that lack root or a program
-	@$(call run-tests,-p 4 $(if $(RUN),,-skip '$(tour)') $(e2e-packages))
-
-test-changed: ## the parts of test-all that CI leaves out and your changes since BASE=main call for; DRY=1 only prints them
-	@go run ./cmd/changed -base '$(or $(BASE),main)' $(if $(filter-out 0,$(DRY)),-dry-run)
-
-test-all: ## check, test, test-e2e, the demos and the targets down to test-demo; installs missing packages, so it needs root
+test-all: ## .ci/run and all tests outside it, before a release; installs missing packages, so it needs root
 	@.ci/run --all
-
-test-race: $(test-programs) ## the tests for one machine with the race detector; needs a C compiler
-	@CGO_ENABLED=1 $(call run-tests,-p 4 -race $(call packages,./...,$(raceless)))
-
-# The tests that -short leaves out have run in other steps, without the race detector.
-test-race-core: report += --hide-summary skipped
-test-race-core: $(test-programs) ## CI's part of test-race: the fast tests of the packages where goroutines meet
-	@CGO_ENABLED=1 $(call run-tests,-p 4 -race -short $(call packages,$(concurrent),$(raceless)))
-
-test-hosts: $(test-programs) ## the tests on several hosts, a few at a time, or PARALLEL=1; needs root and Docker
-	@$(call run-tests,-p 1 -timeout 8h $(if $(PARALLEL),-parallel $(PARALLEL)) $(with-hosts))
-
-test-hosts-core: $(test-programs) ## CI's part of test-hosts
-	@$(call run-tests,./cmd/e2e/hosts $(if $(RUN),,-args -core))
-
-test-browser: $(test-programs) ## the web UI and routes in Chromium; needs root and Docker
-	@$(call run-tests,./cmd/e2e/browser)
-
-test-install: $(test-programs) ## the .deb and `make install` of the last commit, on fresh hosts; needs root and Docker
-	@$(call run-tests,./cmd/e2e/install)
-
-test-arm64: $(test-programs) ## the program for linux/arm64; needs qemu-user
-	@$(call run-tests,./cmd/e2e/arm64)
-
-# The other targets use the host's restic, which on Debian 12 is the oldest that orch accepts.
-# These are the newest, and Ubuntu 24.04's. `go install` refuses the latter, whose go.mod has a replace directive.
-RESTIC ?= 0.20.0 0.16.4
-bin/restic-%/restic:
-	go mod download github.com/restic/restic@v$*
-	go build -C "$$(go env GOMODCACHE)/github.com/restic/restic@v$*" -tags disable_grpc_modules -o '$(CURDIR)/$@' ./cmd/restic
-
-# The other targets use a double of an S3 server, which checks no signature.
-VERSITYGW ?= 1.8.0
-versitygw := bin/versitygw-$(VERSITYGW)/versitygw
-bin/versitygw-%/versitygw:
-	GOBIN='$(CURDIR)/$(@D)' go install github.com/versity/versitygw/cmd/versitygw@v$*
-
-test-restic: $(test-programs) $(RESTIC:%=bin/restic-%/restic) $(versitygw) ## the tests of backups for one machine, with each of RESTIC="0.20.0 0.16.4" and a real S3 server
-	@for version in $(RESTIC); do ( \
-		export PATH="$(CURDIR)/bin/restic-$$version:$$PATH" ORCH_TEST_VERSITYGW='$(CURDIR)/$(versitygw)'; restic version && \
-		($(call run-tests,-count=1 ./internal/restic ./agent/backup/... ./engine/backup/cluster ./engine/backup/target \
-			./engine/api/repository)) && \
-		$(test-env) go test -vet=off -count=1 -run 'Script/backup|Script/restore|Backup|Restore|Recover' \
-			./cmd/e2e/cli ./cmd/e2e/cluster \
-	) || exit; done
-
-test-unprivileged: ## the tests that start tasks, as a user who may only use Docker; needs root
-	.ci/unprivileged
-
-test-demo: $(test-programs) ## how the demo recovers from faults, with InfluxDB and Telegraf built from source
-	@$(call run-tests,$(if $(RUN),,-run '$(demo-tests)') ./cmd/demo)
 
 slowest: ## the ten slowest tests of the last runs
 	@echo 'The slowest tests:'; cat bin/test*.json | go tool gotestsum tool slowest --num 10
@@ -202,12 +158,6 @@ compare: ## shows that the engine decides exactly as it did at BASE=HEAD, in 1,0
 
 check-tags: build ## compares the images that orch recommends with OFFICIAL=DIR, a clone of docker-library/official-images
 	.ci/tags '$(OFFICIAL)'
-
-test-docker29: build ## what needs Docker, with Docker 29, which is built from its sources once; needs root and libseccomp-dev
-	.ci/docker29
-
-test-vm: build ## two Debian guests under QEMU: systemd, firewalls, kernel WireGuard, a reboot, a power cut; needs root
-	.ci/vm
 
 bench: build ## how fast orch is, beside a peer or a limit in the same run; PARTS=1: the parts, too
 	go run ./cmd/bench -orch bin/orch
@@ -237,7 +187,7 @@ fmt: build ## gofmt, and orch fmt for the playbooks
 docs: ## docs/reference, from the texts of `orch help` and `orch doc`
 	go test -vet=off -count=1 ./cmd/orch -run '^TestReference$$' -rewrite
 
-screenshots: build ## the pictures of the web UI in docs/, and those of all views in bin/screenshots; needs what test-browser needs
+screenshots: build ## the pictures of the web UI in docs/, and those of all views in bin/screenshots; needs root, Docker, restic and Chromium
 	rm -rf bin/screenshots && mkdir bin/screenshots
 	SCREENSHOTS=$(CURDIR)/bin/screenshots ORCH_TEST_BIN=$(CURDIR)/bin \
 		go test -vet=off -count=1 -timeout 20m ./cmd/e2e/browser -run '^Test(UI|Verdicts)OnHosts$$'

@@ -1,10 +1,17 @@
 // Command changed is `make test-changed`. It finds the files that differ from a base, prints the tests outside CI that
 // they call for, and runs them:
 //
-//	changed [-base main] [-dry-run]
+//	changed [-base main] [-dry-run] [-race PACKAGES] PACKAGE...
 //
-// It runs at the top of the checkout, and takes the mapping from .ci/parts.yaml. It exits with 1 if tests have failed,
-// and with 2 if it couldn't choose them.
+// The arguments are the packages that CI leaves out. Such a package runs if its tests import a changed one, directly or
+// not. Tests that run the program import little of what they test, so they name it in comments instead:
+//
+//	//orch:covers agent/volume engine/backup/history*
+//
+// A pattern is one of path.Match, and a folder stands for everything in it. Above the package clause, the comment is
+// about all tests of the package. Anywhere else, it is about those in its file. Each file also covers itself.
+//
+// It runs at the top of the checkout. It exits with 1 if tests have failed, and with 2 if it couldn't choose them.
 package main
 
 import (
@@ -23,11 +30,12 @@ var errFailed = errors.New("some tests have failed")
 func main() {
 	base := flag.String("base", "main", "the branch or `commit` from which the change started")
 	dryRun := flag.Bool("dry-run", false, "print the tests without running them")
+	race := flag.String("race", "", "the `packages` that run with the race detector if they have changed")
 	flag.Parse()
 
-	parts, err := plan(os.Stdout, *base)
+	calls, err := plan(os.Stdout, *base, flag.Args(), strings.Fields(*race))
 	if err == nil && !*dryRun {
-		err = runAll(os.Stdout, merge(parts))
+		err = runAll(os.Stdout, calls)
 	}
 	if errors.Is(err, errFailed) {
 		os.Exit(1)
@@ -38,12 +46,8 @@ func main() {
 	}
 }
 
-// plan prints and returns the parts that the changes since base call for.
-func plan(out io.Writer, base string) ([]choice, error) {
-	parts, err := readParts()
-	if err != nil {
-		return nil, err
-	}
+// plan prints and returns the calls that the changes since base need.
+func plan(out io.Writer, base string, outsideCI, racy []string) ([]call, error) {
 	changes, err := changesSince(base)
 	if err != nil {
 		return nil, err
@@ -52,21 +56,25 @@ func plan(out io.Writer, base string) ([]choice, error) {
 		fmt.Fprintf(out, "No file differs from %s. To include earlier commits, add a base like BASE=HEAD~1.\n", base)
 		return nil, nil
 	}
-	chosen := choose(parts, changes)
-	if len(chosen) == 0 {
+	suites, err := loadSuites(outsideCI)
+	if err != nil {
+		return nil, err
+	}
+	racyFolders, err := listFolders(racy...)
+	if err != nil {
+		return nil, err
+	}
+	calls := choose(suites, racyFolders, changes)
+	if len(calls) == 0 {
 		fmt.Fprintf(out, "The changes since %s call for no tests besides .ci/run.\n", base)
 		return nil, nil
 	}
 
 	fmt.Fprintf(out, "Besides .ci/run, the changes since %s call for these tests:\n\n", base)
-	var total time.Duration
-	for _, c := range chosen {
-		total += c.Time
-		fmt.Fprintf(out, "%8s  %s\n", minutes(c.Time), c.call)
-		fmt.Fprintf(out, "%8s  %s\n", "", strings.TrimSpace(c.reason()+" "+c.Note))
+	for _, c := range calls {
+		fmt.Fprintf(out, "%s\n    %s\n", c, c.reason())
 	}
-	fmt.Fprintf(out, "%8s  in all\n", minutes(total))
-	return chosen, nil
+	return calls, nil
 }
 
 // runAll makes all calls, even after one has failed, and repeats their results below their long output.
@@ -75,8 +83,8 @@ func runAll(out io.Writer, calls []call) error {
 	var verdict error
 	for _, c := range calls {
 		fmt.Fprintf(out, "\n%s\n", c)
-		// RUN is passed even if it is empty, so that one from the caller's environment can't narrow a whole target.
-		cmd := exec.Command("make", "--no-print-directory", c.Target, "RUN="+c.pattern())
+		// Empty values are passed too, so that a RUN from the caller's environment can't narrow a whole package.
+		cmd := exec.Command("make", append([]string{"--no-print-directory", "test"}, c.variables()...)...)
 		cmd.Stdout = out
 		cmd.Stderr = out
 		began := time.Now()
@@ -89,8 +97,4 @@ func runAll(out io.Writer, calls []call) error {
 	}
 	fmt.Fprint(out, results.String())
 	return verdict
-}
-
-func minutes(d time.Duration) string {
-	return fmt.Sprintf("%.0f min", max(d.Minutes(), 1))
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -9,110 +8,136 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rogpeppe/go-internal/txtar"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"orch/internal/testneed"
 )
 
-const exampleParts = `
-- {target: race, time: 3m, paths: ["**/*.go", "!e2e"], containing: Mutex}
-- {target: hosts, run: [Net, NAT], time: 2m, paths: [net], note: It needs root.}
-- {target: hosts, run: [Disk], time: 5m, paths: [disk]}
-- {target: hosts, time: 9m, paths: [e2e/*.go]}
+const example = `
+-- go.mod --
+module example
+-- .gitignore --
+*.log
+-- Makefile --
+test:
+	@echo 'ran $(PART) [$(RUN)] [$(RACE)]'; [ -z "$(RACE)" ]
+-- net/a.go --
+package net
+-- disk/a.go --
+package disk
+import _ "example/disk/block"
+-- disk/block/a.go --
+package block
+-- disk/cache/a.go --
+package cache
+-- backup/a_test.go --
+package backup
+import _ "example/disk"
+-- hosts/main_test.go --
+//orch:covers harness/*.go
+package hosts
+func TestMain() {}
+-- hosts/net_test.go --
+package hosts
+import _ "example/disk"
+//orch:covers net
+func TestNet() {}
+func TestNAT() {}
+-- hosts/page_test.go --
+package hosts
+//orch:covers docs/*.md
+//orch:covers web
+func TestPage() {}
 `
 
-// enterCheckout makes the working directory a repository with exampleParts, on a new branch off main.
+var outsideCI, racy = []string{"./hosts", "./backup"}, []string{"./net", "./disk/cache"}
+
+// enterCheckout makes the working directory a repository with the example, on a new branch off main.
 func enterCheckout(t *testing.T) {
 	testneed.Programs(t, "git", "make")
 	t.Chdir(t.TempDir())
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
-	t.Setenv("PARTS", exampleParts)
+	require.NoError(t, txtar.Write(txtar.Parse([]byte(example)), "."))
 	shell(t, `git init -b main && git config user.name test && git config user.email test@example.com
-		mkdir .ci net disk e2e
-		echo "$PARTS" >.ci/parts.yaml
-		echo '*.log' >.gitignore
-		printf 'race:\n\t@echo "race ran [$(RUN)]"; false\nhosts:\n\t@echo "hosts ran [$(RUN)]"\n' >Makefile
-		echo one >net/a.go && echo Mutex >lock.go
 		git add . && git commit -m first && git switch -c topic`)
 }
 
 func shell(t *testing.T, script string) {
 	t.Helper()
-	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
-	}
+	out, err := exec.Command("sh", "-ec", script).CombinedOutput()
+	require.NoError(t, err, "%s\n%s", script, out)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestChangesChooseTheirParts(t *testing.T) {
-	const network = "[make hosts RUN='Net|NAT']"
-	for name, c := range map[string]struct{ script, want string }{
-		"nothing":          {"", "[]"},
-		"edited":           {"echo two >net/a.go", network},
-		"committed":        {"echo two >net/a.go; git commit -am second", network},
-		"deleted":          {"rm net/a.go", network},
-		"untracked":        {"touch 'net/ä b.go'", network},
-		"ignored":          {"touch net/a.log", "[]"},
-		"design notes":     {"touch net/DESIGN.md", "[]"},
-		"a similar folder": {"mkdir network; touch network/a.go", "[]"},
-		"moved":            {"git mv net/a.go disk", "[make hosts RUN='Net|NAT|Disk']"},
-		"a whole target":   {"touch net/b.go; echo Mutex >e2e/a.go", "[make hosts]"},
-		"a new lock":       {"echo Mutex >b.go", "[make race]"},
-		"a removed lock":   {"echo >lock.go", "[make race]"},
-		"main has moved":   {"git switch main; echo two >net/a.go; git commit -am second; git switch topic", "[]"},
+func TestChangesChooseTheirTests(t *testing.T) {
+	enterCheckout(t)
+	suites, err := loadSuites(outsideCI)
+	require.NoError(t, err)
+	const network = `make test PART=./hosts RUN='^(TestNet|TestNAT)\b'`
+	for changes, want := range map[string]string{
+		"net/deep/a.txt":             network,
+		"net/a.go":                   network + " make test PART=./net RACE=1",
+		"hosts/net_test.go":          network,
+		"net/DESIGN.md":              "",
+		"network/a.go":               "",
+		"docs/deep/a.md":             "",
+		"docs/a.md net/a.txt":        `make test PART=./hosts RUN='^(TestNet|TestNAT|TestPage)\b'`,
+		"web/a.js":                   `make test PART=./hosts RUN='^(TestPage)\b'`,
+		"harness/a.go web/a.js":      "make test PART=./hosts",
+		"disk/block/a.go":            "make test PART=./backup",
+		"disk/cache/a.go":            "make test PART=./disk/cache RACE=1",
+		"backup/testdata/deep/a.txt": "make test PART=./backup",
 	} {
-		t.Run(name, func(t *testing.T) {
-			enterCheckout(t)
-			shell(t, c.script)
-			chosen, err := plan(io.Discard, "main")
-			must(t, err)
-			if got := fmt.Sprint(merge(chosen)); got != c.want {
-				t.Errorf("got %s, want %s", got, c.want)
-			}
-		})
+		calls := choose(suites, []string{"net", "disk/cache"}, strings.Fields(changes))
+		assert.Equal(t, "["+want+"]", fmt.Sprint(calls), changes)
 	}
 }
 
-func TestAllPartsRunEvenIfOneFails(t *testing.T) {
+func TestChangesSince(t *testing.T) {
+	for script, want := range map[string]string{
+		"true":               "[]",
+		"echo two >net/a.go": "[net/a.go]",
+		"echo two >net/a.go; git commit -am second": "[net/a.go]",
+		"rm net/a.go":              "[net/a.go]",
+		"touch 'net/ä b.go'":       "[net/ä b.go]",
+		"touch net/a.log":          "[]",
+		"git mv net/a.go net/b.go": "[net/a.go net/b.go]",
+		"git switch main; echo two >net/a.go; git commit -am second; git switch topic": "[]",
+	} {
+		enterCheckout(t)
+		shell(t, script)
+		changes, err := changesSince("main")
+		require.NoError(t, err)
+		assert.Equal(t, want, fmt.Sprint(changes), script)
+	}
+}
+
+func TestAllCallsRunEvenIfOneFails(t *testing.T) {
 	enterCheckout(t)
 	t.Setenv("RUN", "Other")
-	shell(t, "echo Mutex >net/a.go; touch net/b.go disk/a.go")
+	shell(t, "echo >>net/a.go; touch net/b.txt; echo >>disk/a.go")
 	var out strings.Builder
-	chosen, err := plan(&out, "main")
-	must(t, err)
-	if err := runAll(&out, merge(chosen)); !errors.Is(err, errFailed) {
-		t.Errorf("got %v, want a failure", err)
-	}
+	calls, err := plan(&out, "main", outsideCI, racy)
+	require.NoError(t, err)
+	require.Len(t, calls, 3)
+	calls[0], calls[2] = calls[2], calls[0] // the one that fails comes first
+	require.ErrorIs(t, runAll(&out, calls), errFailed)
 	for _, want := range []string{
-		"2 min  make hosts RUN='Net|NAT'\n", "You changed net/a.go and 1 more. It needs root.", "10 min  in all",
-		"race ran []", "hosts ran [Net|NAT|Disk]", "make race FAILED", "make hosts RUN='Net|NAT|Disk' passed",
+		"You changed net/a.go and 1 more.", `ran ./hosts [^(TestNet|TestNAT)`, "ran ./backup [] []",
+		"make test PART=./net RACE=1 FAILED", "make test PART=./backup passed",
 	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing from:\n%s", want, &out)
-		}
+		assert.Contains(t, out.String(), want)
 	}
 }
 
 func TestBadInput(t *testing.T) {
 	enterCheckout(t)
-	for _, c := range []struct{ base, parts, want string }{
-		{"mian", exampleParts, `cannot compare with "mian"`},
-		{"--all", exampleParts, `cannot compare with "--all"`},
-		{"main", "", "lists no parts"},
-		{"main", "-", "entry 1: it needs a target"},
-		{"main", "- {target: a, paths: [a]}", "it needs a time"},
-		{"main", "- {target: a, time: 1m}", "it needs paths"},
-		{"main", "- {target: a, time: 1m, path: [a]}", "line 1: field path not found"},
-		{"main", "- {target: a, time: 1m, paths: ['[']}", `invalid path "["`},
-		{"main", "- {target: a, time: 1m, paths: [a], containing: '('}", "invalid containing"},
-	} {
-		must(t, os.WriteFile(partsFile, []byte(c.parts), 0o600))
-		if _, err := plan(io.Discard, c.base); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s with %q: got %v, want %q", c.base, c.parts, err, c.want)
-		}
+	for _, base := range []string{"mian", "--all"} {
+		_, err := plan(io.Discard, base, outsideCI, racy)
+		assert.ErrorContains(t, err, fmt.Sprintf("cannot compare with %q", base))
 	}
+	shell(t, "echo func >>hosts/net_test.go")
+	_, err := plan(io.Discard, "main", outsideCI, racy)
+	assert.ErrorContains(t, err, "hosts/net_test.go:")
 }

@@ -19,6 +19,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers cmd/demo playbooks/tick.star
+
 // These tests run real InfluxDB and Telegraf with a real orch from tick.star, on
 // each runtime. The programs are built once, into the cache of `make demo`.
 

@@ -1,4 +1,6 @@
 // Package arm64 tests the program for linux/arm64 under qemu-user.
+//
+//orch:covers cmd/e2e/arm64 playbooks/eval go.mod
 package arm64
 
 import (

@@ -1,4 +1,6 @@
 // Package browser tests the web page and routes in Chromium.
+//
+//orch:covers cmd/e2e/browser cmd/internal/web agent/dataplane/ingress
 package browser
 
 import (

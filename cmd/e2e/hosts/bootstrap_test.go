@@ -17,6 +17,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers engine/membership cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 // operator has a folder with an inventory, keys and contexts.
 type operator struct {
 	t    *testing.T

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+//orch:covers agent/dataplane
+
 // TestCleanupOnAHost: the commands that prepare a reboot only return when Docker has nothing left to remove.
 func TestCleanupOnAHost(t *testing.T) {
 	t.Parallel()

@@ -18,6 +18,8 @@ import (
 	"orch/playbooks/compose"
 )
 
+//orch:covers agent/runtime/docker playbooks/compose cmd/e2e/hosts/testdata/compose*
+
 // compareContainers compares all that `docker inspect` says about the containers of a project under Compose and under
 // orch. The folders have a file SERVICE.inspect for each. printed is orch's output.
 //

@@ -11,6 +11,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/runtime/docker playbooks/compose cmd/e2e/hosts/testdata/compose*
+
 // peersText has two services on different nodes that only share an external network, and are healthy once they reach
 // each other.
 const peersText = `name: %[2]s

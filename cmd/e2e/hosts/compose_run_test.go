@@ -16,6 +16,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/runtime/docker playbooks/compose cmd/e2e/hosts/testdata/compose*
+
 // TestComposeRunsAlike runs the projects in testdata/compose with Compose 2 and with orch, first on one machine
 // and then on a cluster, and compares what probes see in their containers.
 //

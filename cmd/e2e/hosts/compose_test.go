@@ -10,6 +10,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers agent/runtime/docker playbooks/compose cmd/e2e/hosts/testdata/compose*
+
 const composeText = `name: shop
 services:
   my_web:

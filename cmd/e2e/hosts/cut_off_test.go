@@ -13,6 +13,9 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/dataplane/arp.go engine/clusterapi/leaderproxy engine/membership/*.go
+//orch:covers engine/monitor/problem/cut_off.go cmd/internal/clients/detour.go
+
 // Only the path between the leader and one engine is broken. The third engine reaches both.
 func TestEngineCutOffFromTheLeader(t *testing.T) {
 	t.Parallel()

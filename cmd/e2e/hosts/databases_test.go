@@ -13,6 +13,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/volume internal/restic playbooks/lib/database.star
+//orch:covers playbooks/lib/presets.star
+
 // shopImage is the application of the recipes. Like a real one, it creates its schema in a database that has none, and
 // it logs that.
 const shopImage = `FROM postgres:17

@@ -12,6 +12,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/runtime/taskfiles
+
 // executables is a playbook whose container has an executable file of each kind. The image has no shell, so its server
 // interprets them: it prints a script's path, or serves if the script names no command. ARGUMENTS go to the container.
 const executables = `

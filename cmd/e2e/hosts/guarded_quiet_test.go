@@ -14,6 +14,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers internal/traffic engine/monitor/review engine/control/rollout playbooks/lib/traffic.star
+
 // TestGuardedOnAQuietSite confirms two cells of the table in cmd/e2e/guarded: everything fails, at one request in ten
 // seconds and at one a minute. The old version has had no requests before.
 func TestGuardedOnAQuietSite(t *testing.T) {

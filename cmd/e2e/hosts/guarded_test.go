@@ -11,6 +11,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers internal/traffic engine/monitor/review engine/control/rollout playbooks/lib/traffic.star
+
 const guardedShop = `load("@orch//traffic.star", "guarded")
 image, tag = "` + e2e.Image + `", param("tag")
 purge = job("purge", image = image, command = ["migrate", "/tmp/purged", "v1"], on_rollback = "always")

@@ -14,6 +14,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers README.md docs/*.md playbooks/examples
+
 // withoutStandIn has a text of each complete playbook that can't be deployed here, and what it would need.
 var withoutStandIn = map[string]string{
 	"authelia/authelia":      "Authelia",

@@ -9,6 +9,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers engine/membership cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 // The cluster has one engine, n1. Its address and n2's are guessed; n3's is chosen.
 func TestAddressesAndIdentitiesChange(t *testing.T) {
 	t.Parallel()

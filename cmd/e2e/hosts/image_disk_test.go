@@ -15,6 +15,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/image agent/runtime/docker engine/image cmd/internal/build cmd/internal/push
+
 // smallDisk is a node whose images are on a small file system, and its developer.
 type smallDisk struct {
 	*developer

@@ -18,6 +18,9 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/dataplane agent/image agent/runtime/docker engine/dispatch engine/image cmd/internal/build
+//orch:covers cmd/internal/push
+
 // ownDocker starts a Docker that is no node's, for an operator's machine, and returns its DOCKER_HOST.
 func ownDocker(t *testing.T) string {
 	set, err := testhosts.Up(t.Context(), 1, testhosts.Options{Docker: true})

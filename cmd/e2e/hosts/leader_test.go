@@ -10,6 +10,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers agent/dataplane engine/dispatch
+
 // Three hosts with their own Docker form a cluster. Each of them answers from the tasks of all, also after the leader
 // was killed.
 func TestOnThreeHosts(t *testing.T) {

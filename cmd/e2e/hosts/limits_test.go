@@ -7,6 +7,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers agent/usage/limits*
+
 // TestLimitsOfTasks: the doctor names the limits of the kernel that containers use up.
 func TestLimitsOfTasks(t *testing.T) {
 	t.Parallel()

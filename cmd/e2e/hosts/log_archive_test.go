@@ -12,6 +12,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/logs
+
 // The logs of containers outlive them, although their agent is killed and Docker hangs, until their node leaves.
 func TestLogArchiveOnHosts(t *testing.T) {
 	t.Parallel()

@@ -22,6 +22,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/dataplane engine/dispatch
+
 const pairText = `
 def server(name, node, ports, **more):
     return service(name, image = %q, constraints = ["node.hostname == " + node], ports = ports, stop_grace = "1s",

@@ -3,6 +3,8 @@
 // The core tests run first, one at a time. The others call t.Parallel, because one set of hosts leaves the processor
 // idle for much of the time. Only a few run at once: hosts that wait for the processor look like hosts that have
 // failed. Use -parallel 1 on a busy machine.
+//
+//orch:covers cmd/internal/testhosts cmd/e2e/*.go cmd/e2e/hosts/world_test.go
 package hosts
 
 import (

@@ -15,6 +15,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers docs/mariadb.md playbooks/examples/wordpress.star playbooks/lib/mariadb* cmd/e2e/hosts/testdata/wordpress*
+
 // newMariaDBHost returns a cluster of one host, with the images and the page of MariaDB and WordPress.
 func newMariaDBHost(t *testing.T, stack string) recipes {
 	testneed.Programs(t, "restic", "apt-get", "dpkg-deb", "curl")

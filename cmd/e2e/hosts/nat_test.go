@@ -14,6 +14,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/dataplane agent/volume engine/dispatch engine/volume cmd/e2e/hosts/volume_nat_test.go
+
 const farText = `stack("far", services = [service("web", image = %q, mode = "global", stop_grace = "1s",
     networks = [network("back")], ports = [port(8888, publish = 9090), port(8888, publish = 9091, protocol = "http")],
     health = health.http("/health", port = 8888, interval = "200ms"), update = rollout(monitor = "0s"))])

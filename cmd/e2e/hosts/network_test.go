@@ -23,6 +23,9 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/dataplane engine/dispatch cmd/e2e/hosts/firewall_test.go cmd/e2e/hosts/overlay*
+//orch:covers cmd/e2e/hosts/port53_test.go
+
 // TestNetworkOnHosts: tasks of three hosts reach each other, and nobody else.
 func TestNetworkOnHosts(t *testing.T) {
 	t.Parallel()

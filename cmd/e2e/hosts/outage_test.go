@@ -12,6 +12,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers agent/runtime/docker
+
 // TestDockerOutage: the Docker of one host hangs, is stopped, and doesn't come back after a reboot.
 func TestDockerOutage(t *testing.T) {
 	t.Parallel()

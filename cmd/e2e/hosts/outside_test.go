@@ -10,6 +10,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/dataplane/check* agent/dataplane/volley.go agent/dataplane/firewall
+
 // addDefaultRoute adds a route to a device whose other end is on the same host, so nothing leaves it.
 const addDefaultRoute = `ip link add wan type veth peer name nowhere; ip link set wan up; ip link set nowhere up
 	ip route replace default dev wan`

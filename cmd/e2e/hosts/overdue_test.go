@@ -9,6 +9,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers engine/control/status/job_overdue.go
+
 const overduePlaybook = `stack("cron", jobs = [job("sync", runtime = "process", schedule = "* * * * *",
     stop_grace = "1s", command = ["sh", "-c", "test ! -e %s || exec sleep 3000"])])
 `

@@ -17,6 +17,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/volume internal/restic docs/point-in-time.md
+//orch:covers docs/postgres.md playbooks/lib/postgres* cmd/e2e/hosts/testdata/postgres*.sh
+
 const (
 	archive = "shop/db-archive"
 	// pageTime is the time in the commands of docs/point-in-time.md.

@@ -13,6 +13,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers playbooks/lib/postgres* cmd/e2e/hosts/testdata/postgres*.sh
+
 // legacySchema has objects of many kinds, as an application that runs as the superuser creates them.
 const legacySchema = `CREATE SCHEMA sales;
 CREATE TYPE sales.state AS ENUM ('open');

@@ -12,6 +12,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers playbooks/lib/postgres* cmd/e2e/hosts/testdata/postgres*.sh
+
 // otherImages are stand-ins for images that aren't the official one. The first has an init script and no PG_MAJOR, like
 // timescale/timescaledb-ha. The second claims to have the etcd of Debian 12.
 const otherImages = `docker build -t other:17 - <<'END'

@@ -16,6 +16,10 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/backup/replay.go engine/backup/capture.go engine/backup/history* engine/backup/match*
+//orch:covers engine/dispatch/postgres engine/volume/operation playbooks/lib/postgres/scripts/archive
+//orch:covers cmd/e2e/hosts/postgres_recovery_client_test.go cmd/e2e/hosts/testdata/postgres-uploads.py
+
 const uploadsPlaybook = `load("@orch//postgres.star", "postgres")
 hourly = backup("offsite", every = "1h")
 db = postgres("db", version = 17, instances = %d, backup = hourly, archive = True)

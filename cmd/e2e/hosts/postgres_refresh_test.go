@@ -10,6 +10,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers playbooks/lib/postgres* cmd/e2e/hosts/testdata/postgres*.sh
+
 // One command brings a newer base image to three instances. The application keeps running, and loses no commit.
 func TestPostgresRefresh(t *testing.T) {
 	t.Parallel()

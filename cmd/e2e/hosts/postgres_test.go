@@ -18,6 +18,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/volume internal/restic docs/point-in-time.md
+//orch:covers docs/postgres.md playbooks/lib/postgres* cmd/e2e/hosts/testdata/postgres*.sh
+
 // writerImage commits numbered rows through one connection without timeouts, and logs those that were acknowledged.
 const writerImage = `FROM postgres:17
 STOPSIGNAL SIGKILL

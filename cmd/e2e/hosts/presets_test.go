@@ -13,6 +13,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/volume internal/restic playbooks/lib/database.star
+//orch:covers playbooks/lib/presets.star cmd/e2e/hosts/testdata/presets.star
+
 // The presets of @orch//database.star meet images that behave like the official ones.
 func TestPresets(t *testing.T) {
 	t.Parallel()

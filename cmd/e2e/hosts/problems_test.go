@@ -24,6 +24,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers engine/monitor/problem engine/monitor/examiner agent/symptom cmd/e2e/hosts/problems_table_test.go
+
 // TestProblems injects the table of faults while clients send requests. For each, the doctor names the cause, and a
 // default webhook gets one message, and one more when it has healed. A webhook for a stack hears only of that stack.
 // RUN=Problems/NAME selects a row. The times are logged beside their goals, and not asserted.

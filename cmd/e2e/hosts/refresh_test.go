@@ -19,6 +19,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/runtime/docker/digest* engine/clusterapi/draft/refresh* engine/image/refresh engine/image/tagcheck
+//orch:covers engine/image/tags
+
 const refreshedShop = `web = service(
     "web", image = %q, replicas = 3, ports = [port(8888, publish = 9090, protocol = "http")],
     health = health.http("/health", port = 8888, interval = "500ms"), update = rollout(monitor = "2s"),

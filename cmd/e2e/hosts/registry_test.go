@@ -16,6 +16,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/runtime/docker engine/security/registry internal/registryhttp
+
 // privateRegistry is Debian's docker-registry on the first host, with the user ann.
 type privateRegistry struct {
 	*world

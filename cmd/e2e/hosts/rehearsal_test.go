@@ -16,6 +16,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/membership engine/volume internal/restic
+//orch:covers cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 const ledgerPlaybook = `
 def keeper(name, consistency):
     return service(name, runtime = "process", command = ["tail", "-f", "/dev/null"], drain = "0s",

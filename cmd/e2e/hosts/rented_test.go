@@ -12,6 +12,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers engine/membership cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 // An operator on the internet gets a context that works, or advice that does.
 func TestBootstrapOnRentedServers(t *testing.T) {
 	t.Parallel()

@@ -8,6 +8,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers engine/membership cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 // A reset lists the data that it leaves. A later one deletes that on request, and nothing that belongs to others.
 func TestBootstrapResetAndItsData(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/membership engine/volume internal/restic
+//orch:covers cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 // destroy kills hosts at once, and starts empty ones at their addresses.
 func destroy(t *testing.T, hosts ...*testhosts.Host) {
 	t.Helper()

@@ -16,6 +16,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers engine/membership cmd/internal/bootstrap cmd/internal/daemon cmd/internal/sshexec
+
 const rolesText = `
 def server(name, node, ports, **more):
     return service(name, image = %q, constraints = ["node.hostname == " + node], ports = ports, stop_grace = "1s",

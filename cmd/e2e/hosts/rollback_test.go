@@ -10,6 +10,8 @@ import (
 	"orch/cmd/e2e"
 )
 
+//orch:covers internal/traffic engine/monitor/review engine/control/rollout playbooks/lib/traffic.star
+
 const migratedShop = `load("@orch//rollout.star", "canary")
 image, tag = "` + e2e.Image + `", param("tag")
 migrate = job(

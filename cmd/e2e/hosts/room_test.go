@@ -18,6 +18,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/space agent/forecast agent/history agent/shortages.go
+
 // Doctor names what fills a real disk, with bytes or with files, and its advice makes room.
 func TestRoomOnAHost(t *testing.T) {
 	t.Parallel()

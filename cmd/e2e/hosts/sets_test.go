@@ -20,6 +20,8 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/volume internal/restic cmd/e2e/hosts/sets_client_test.go
+
 // The playbook doesn't say which volume is backed up first, and the files come first in it and in the alphabet.
 const shopPlaybook = `
 def server(name, volume_name, **more):

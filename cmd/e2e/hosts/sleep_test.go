@@ -18,6 +18,8 @@ import (
 	"orch/cmd/internal/testhosts/autoscaled"
 )
 
+//orch:covers agent/dataplane engine/dispatch engine/control/scale
+
 // sleepyShop runs on n1, so that requests to other nodes have to be relayed, and a hung n3 takes no task with it.
 const sleepyShop = `common = dict(
     image = "` + e2e.Image + `", constraints = ["node.hostname == n1"], reschedule_after = "1h",

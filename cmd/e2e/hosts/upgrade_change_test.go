@@ -19,6 +19,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers playbooks/compose engine/clusterapi/draft agent/runtime/projectfolder
+//orch:covers cmd/e2e/hosts/testdata/checkouts.txtar
+
 // outcome is what the users of a stack see of a change.
 type outcome struct {
 	exit     int

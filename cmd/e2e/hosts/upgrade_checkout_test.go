@@ -18,6 +18,9 @@ import (
 	"orch/internal/testneed"
 )
 
+//orch:covers playbooks/compose engine/clusterapi/draft agent/runtime/projectfolder
+//orch:covers cmd/e2e/hosts/testdata/checkouts.txtar
+
 // TestFirstChangeFromAnotherCheckout has a release deploy a repository with each kind of stack to two clusters, and
 // upgrades one of them. Then a CI job changes each stack from a fresh, shallow clone in another folder. The exit codes,
 // what the stacks serve and all of their data must be the same on both clusters.

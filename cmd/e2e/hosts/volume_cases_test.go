@@ -15,6 +15,8 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/backup agent/volume engine/backup engine/volume internal/restic
+
 // TestVolumesOnHosts: whatever happens to tasks and nodes, a task has its data or waits for it.
 func TestVolumesOnHosts(t *testing.T) {
 	t.Parallel()

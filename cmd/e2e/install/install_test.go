@@ -1,5 +1,7 @@
 // Package install tests the ways to install orch, on fresh hosts with their own /usr. It needs root, and builds the
 // last commit, not the working tree.
+//
+//orch:covers cmd/e2e/install cmd/dist Makefile
 package install
 
 import (

@@ -1,4 +1,6 @@
 // Package library tests the scripts of playbooks/lib without containers, on this machine's PostgreSQL.
+//
+//orch:covers cmd/e2e/library playbooks/lib/postgres* playbooks/lib/mariadb*
 package library
 
 import (
