@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -627,10 +628,17 @@ type file struct {
 	set       *token.FileSet
 }
 
-// files parses the Go files of the module.
+// files returns the Go files of the module.
 func files(t *testing.T) []file {
 	t.Helper()
-	var all []file
+	all, err := parseModule()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.Clone(all)
+}
+
+var parseModule = sync.OnceValues(func() (all []file, _ error) {
 	set := token.NewFileSet()
 	for _, top := range []string{"engine", "agent", "builtins", "playbooks", "cmd", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, top), func(p string, d fs.DirEntry, err error) error {
@@ -651,11 +659,11 @@ func files(t *testing.T) []file {
 			return nil
 		})
 		if err != nil {
-			t.Fatal(err)
+			return nil, err
 		}
 	}
-	return all
-}
+	return all, nil
+})
 
 func TestLayout(t *testing.T) {
 	comments := map[string]bool{}

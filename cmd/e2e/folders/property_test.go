@@ -1,6 +1,7 @@
 package folders
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -45,6 +46,14 @@ type history struct {
 	wasRenamed   map[string]bool // the paths whose deletion has waited for a new file
 	hasMoved     bool
 	lastDeclared files
+}
+
+// TestMain draws fewer cases unless -rapid.checks is given, because each one starts sqlite3 dozens of times.
+func TestMain(m *testing.M) {
+	if err := flag.Set("rapid.checks", "25"); err != nil {
+		panic(err)
+	}
+	m.Run()
 }
 
 func TestAProjectsFolderKeepsItsData(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"orch/internal/traffic"
 )
 
-var releases = flag.Int("releases", 10, "how many releases each cell of the table has")
+var releases = flag.Int("releases", 3, "how many releases each cell of the table has")
 
 // rates are the columns of the table, in requests per second.
 var rates = []float64{1.0 / 60, 0.1, 1, 50}

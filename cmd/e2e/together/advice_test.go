@@ -26,7 +26,7 @@ var troubleSteps = []step{
 func TestAdviceWorks(t *testing.T) {
 	r := testseed.Rand(t)
 	followed := 0
-	for range *cases {
+	for range max(*cases/4, 1) { // each case branches into many scripts
 		for _, script := range drawAdvice(t, rand.New(rand.NewPCG(r.Uint64(), 0))) {
 			followed++
 			if c := runLines(t, script); c.fault != nil {

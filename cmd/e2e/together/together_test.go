@@ -19,7 +19,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/internal/child"
 	"orch/internal/testseed"
 )
 
@@ -30,8 +32,11 @@ const (
 	shrinkTimeout = 30 * time.Second
 )
 
-// TestMain keeps `orch node rm` from looking up the hostnames of routes.
+// TestMain serves as the child processes of `orch lint` and `--keep`, and keeps `orch node rm` from looking up the
+// hostnames of routes.
 func TestMain(m *testing.M) {
+	p := language.Program()
+	child.Dispatch(child.Table{child.Eval: p.EvalMain, child.Check: p.CheckMain})
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("the simulation has no DNS")
 	}}

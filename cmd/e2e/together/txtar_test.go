@@ -12,16 +12,8 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/require"
 
-	"orch/cmd/orch/language"
-	"orch/internal/child"
 	"orch/internal/testneed"
 )
-
-// `orch lint` and --keep evaluate playbooks in a child process, which is this program.
-func init() {
-	p := language.Program()
-	child.Dispatch(child.Table{child.Eval: p.EvalMain, child.Check: p.CheckMain})
-}
 
 // replacedCommand matches the commands that testscript implements for processes. It doesn't let a test override them,
 // so the copy of a script that runs has "in-process-" before their names.
