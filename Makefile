@@ -89,10 +89,9 @@ lint:
 	go tool staticcheck ./...
 
 # `make test` has every package that these two lists leave, so a new package needs no entry. CI also runs the first
-# list, whose tests spend their time in real programs or in the whole simulated product. The longest come first.
-e2e := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./cmd/internal/bootstrap \
-	./agent/dataplane/firewall ./engine/backup/cluster ./cmd/internal/sshexec ./cmd/search \
-	./agent/backup/probe ./agent/backup/scratch ./engine/api/repository
+# list: the packages of cmd, and those whose tests spend their time in real programs. The longest come first.
+programs := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./cmd/... ./agent/dataplane/firewall \
+	./engine/backup/cluster ./agent/backup/probe ./agent/backup/scratch ./engine/api/repository
 # These run when a change calls for them (`make test-changed`), and before a release.
 others := ./cmd/e2e/hosts ./cmd/internal/testhosts ./cmd/e2e/docker ./agent/runtime/docker ./cmd/internal/build \
 	./cmd/e2e/backup ./agent/backup ./internal/restic ./cmd/e2e/library ./cmd/e2e/browser ./cmd/e2e/install \
@@ -106,14 +105,11 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 # $(call except,A,B) lists the packages of A that aren't in B.
 except = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 
-# The tests of cmd/e2e/cli that `make test` runs, and the part e2e therefore leaves out. They need only Go.
-tour := ^TestReadme$$|^TestReadmeRoutes$$|^TestScript$$/^(secret|exec|logs)$$
 longest := ./engine/simulate/simtest ./engine/store ./agent/dataplane/ingress ./agent/dataplane/proxy ./playbooks/...
 
 # The arguments of `go test` for each part that has a name. Any other PART is a list of packages.
-part.packages = -p 4 -skip '^TestTickOn' $(call except,$(longest) ./...,$(e2e) $(others) ./cmd/e2e/vm) ./cmd/demo
-part.tour = -parallel 12 ./cmd/e2e/cli $(if $(RUN),,-run '$(tour)')
-part.e2e = -p 2 $(if $(RUN),,-skip '$(tour)') $(e2e)
+part.default = -p 4 ./cmd/e2e/readme $(call except,$(longest) ./...,$(programs) $(others))
+part.programs = -p 3 -skip '^TestTickOn' $(call except,$(programs),$(others) ./cmd/e2e/readme ./cmd/e2e/vm) ./cmd/demo
 part.race = -p 4 -short $(call except,$(concurrent),$(raceless))
 part.race-all = -p 4 $(call except,./...,$(raceless))
 part.hosts = ./cmd/e2e/hosts $(if $(RUN),,-args -core)
@@ -128,14 +124,9 @@ run-tests = $(test-env) $(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0) \
 	$(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(if $(PARALLEL),-parallel $(PARALLEL)) \
 	$(or $(part.$(1)),-p 1 $(1))
 
-test: $(test-programs) ## the playbooks, the packages and the README's commands; or PART=e2e, race, hosts or ./PACKAGE
-ifdef PART
-	@$(call run-tests,$(PART))
-else
-	bin/orch test playbooks/
-	@$(call run-tests,tour)
-	@$(call run-tests,packages)
-endif
+test: $(test-programs) ## the playbooks, the packages and the README's commands; or PART=programs, race, hosts or ./PACKAGE
+	$(if $(PART),,bin/orch test playbooks/*_test.star)
+	@$(call run-tests,$(or $(PART),default))
 
 test-changed: ## the tests outside CI that your changes since BASE=main call for; DRY=1 only prints them
 	@go run ./cmd/changed -base '$(or $(BASE),main)' $(if $(filter-out 0,$(DRY)),-dry-run) \

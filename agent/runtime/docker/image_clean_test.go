@@ -102,7 +102,7 @@ func TestCleaningRemovesOnlyWhatOrchPulled(t *testing.T) {
 	require.True(t, use > 0 && use <= 1, use)
 }
 
-// `make test-docker29` runs this with the other image store.
+// `.ci/docker29` runs this with the other image store.
 func TestAnImageHasOneContentInAllStores(t *testing.T) {
 	n := newNode(t, registrytest.Open)
 	n.Put("app", "1", map[string][]byte{"version": []byte("fixed")})

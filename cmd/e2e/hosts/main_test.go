@@ -20,7 +20,7 @@ import (
 )
 
 // coreTests run for every change. They are listed as functions, so that none can drop out of CI by being renamed.
-// They don't call t.Parallel, because .ci/run runs the linters beside them.
+// They don't call t.Parallel, because .ci/run runs other steps beside them.
 var coreTests = []func(*testing.T){
 	TestClusterOnHosts, TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing,
 	TestRoutesOnHosts, TestDeliveredFilesExecuteOnHosts, TestOldestDocker,
@@ -30,7 +30,7 @@ var coreTests = []func(*testing.T){
 const maxParallel = 6
 
 func TestMain(m *testing.M) {
-	flag.BoolFunc("core", "run only the tests of `make test-hosts-core`", func(string) error {
+	flag.BoolFunc("core", "run only the tests of `make test PART=hosts`", func(string) error {
 		var names []string
 		for _, test := range coreTests {
 			names = append(names, path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())[1:])

@@ -1,5 +1,5 @@
 // Package vm_test runs orch on Debian guests under QEMU, for what namespaces can't show: systemd as PID 1, cgroups
-// version 2, the kernel's WireGuard, a reboot and a power cut. `make test-vm` prepares the folder $ORCH_VM and a
+// version 2, the kernel's WireGuard, a reboot and a power cut. `.ci/vm` prepares the folder $ORCH_VM and a
 // network namespace for it; without that, the tests are skipped.
 package vm_test
 
@@ -43,7 +43,7 @@ type guest struct {
 
 func newLab(t *testing.T) *lab {
 	l := &lab{t: t, files: os.Getenv("ORCH_VM"), dir: t.TempDir()}
-	testneed.Machine(t, "the guests that `make test-vm` prepares", l.files != "")
+	testneed.Machine(t, "the guests that `.ci/vm` prepares", l.files != "")
 	l.local(t, `[ -z "$(ip route)" ] || { echo "this test needs an empty network namespace"; exit 1; }
 		ip link set lo up; ip link add sw type bridge; ip addr add 10.79.0.1/24 dev sw; ip link set sw up`)
 	t.Cleanup(func() { l.removeLink("sw") })

@@ -8,7 +8,7 @@ import (
 	"orch/engine/api"
 )
 
-// `make test-vm` runs the commands with the real firewalls.
+// `.ci/vm` runs the commands with the real firewalls.
 func TestFirewallCommands(t *testing.T) {
 	worker := &HostState{Host: &Host{Addr: "10.0.0.1", Role: api.RoleAgent}}
 	const save = "# Add the same rules to the file that your firewall loads at boot."

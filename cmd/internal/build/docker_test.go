@@ -20,7 +20,7 @@ import (
 	"orch/internal/testseed"
 )
 
-// These tests hold for whichever tool `docker build` runs. `make test-docker29` runs them with buildx.
+// These tests hold for whichever tool `docker build` runs. `.ci/docker29` runs them with buildx.
 
 var edits = flag.Int("edits", 12, "steps of TestTheImageIsWhatDockerBuilds")
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes what `docker save` makes of a tiny image whose first and third layers are the same. It needs root, and runs a
-# dockerd of its own, the first in PATH; `make test-docker29` builds Docker 29 into bin/docker29. The files here are
+# dockerd of its own, the first in PATH; `.ci/docker29` builds Docker 29 into bin/docker29. The files here are
 # from Debian 12's Docker 20.10.24, and from Docker 29 (moby v2.0.0-beta.24):
 #
 #   ./save.sh docker20.tar.gz classic

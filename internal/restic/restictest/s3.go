@@ -66,7 +66,7 @@ type S3 struct {
 }
 
 // NewS3 serves on l until the test ends. If l is nil, it listens on the loopback interface. The server is versitygw if
-// $ORCH_TEST_VERSITYGW has the path of that program, as in `make test-restic`, and otherwise the fake of NewFakeS3.
+// $ORCH_TEST_VERSITYGW has the path of that program, as in `.ci/restic`, and otherwise the fake of NewFakeS3.
 func NewS3(t testing.TB, l net.Listener) *S3 {
 	t.Helper()
 	program := os.Getenv("ORCH_TEST_VERSITYGW")
