@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/stretchr/testify/require"
 
+	"orch/cmd/orch/language"
 	"orch/internal/testneed"
 )
 
