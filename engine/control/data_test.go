@@ -22,6 +22,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/place"
+	"orch/internal/testneed"
 )
 
 // mounting returns a service with volumes, or folders if their names start with a slash.
@@ -180,6 +181,7 @@ func together(t *rapid.T, v state.View, stack *api.StackSpec) {
 
 // No entry of a large pass places a task before its row is stored.
 func TestRowsComeWithTheirTasks(t *testing.T) {
+	testneed.Time(t)
 	w := simtest.New()
 	nodes(t, w, 3)
 	_, err := w.Apply(stackWith(mounting("db", 1500, "own-"+api.TaskPlaceholder("slot"), "each")), "run")

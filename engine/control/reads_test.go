@@ -15,6 +15,7 @@ import (
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 	"orch/engine/state"
+	"orch/internal/testneed"
 )
 
 // crowded returns a cluster whose stack app runs services, and others.
@@ -64,6 +65,7 @@ func reads(t *testing.T, w *simulate.World, c *api.Command) int64 {
 // An event takes the same work, however many nodes, stacks, services and tasks it doesn't concern, also in its own
 // service and in those that it depends on.
 func TestReadsOfAnEvent(t *testing.T) {
+	testneed.Time(t)
 	for name, sizes := range map[string][]size{
 		"services": {{5, 0, 3, 10}, {5, 0, 200, 10}},
 		"tasks":    {{5, 0, 3, 10}, {5, 0, 3, 1000}},
@@ -128,6 +130,7 @@ func TestStepsOfALargeRelease(t *testing.T) {
 
 // A snapshot of many chunks, with a row that is larger than one, is restored as it was written.
 func TestRestoreLargeSnapshot(t *testing.T) {
+	testneed.Time(t)
 	var want, got bytes.Buffer
 	require.NoError(t, crowded(t, 5, 3000, 1).State.View().WriteRaftSnapshot(&want))
 	require.Greater(t, want.Len(), 1<<20)

@@ -11,6 +11,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/testneed"
 )
 
 // TestReplay checks that two engines that apply a log get equal states and results, also if one of them is restored
@@ -75,6 +76,7 @@ func TestRowsAreImmutable(t *testing.T) {
 // TestLogsCoverApply checks what the tests above are given: every command set, mostly the newest; every kind of
 // command, so that it takes effect; and rows for every table.
 func TestLogsCoverApply(t *testing.T) {
+	testneed.Time(t)
 	sets, drawn := map[uint32]int{}, 0
 	effective, written := map[protoreflect.Name]int{}, map[protoreflect.FullName]int{}
 	for seed := range 300 { // enough that new fields, which shift all draws, leave no kind out

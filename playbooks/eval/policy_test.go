@@ -15,6 +15,7 @@ import (
 	"orch/engine/control/rollout"
 	"orch/engine/control/scale"
 	"orch/engine/spec"
+	"orch/internal/testneed"
 )
 
 // loadOf returns a load that was `before` requests per second until 6 s ago, on a Monday at 08:30 UTC.
@@ -46,6 +47,7 @@ func measured(p *api.Probe) *api.Sample {
 }
 
 func TestPolicies(t *testing.T) {
+	testneed.Time(t)
 	const jobs = `probe.metric("http://x", "jobs")`
 	runners := []rollout.Strategy{&Strategies{MaxTime: time.Minute}, newWorker(t, &Worker{MaxTime: time.Minute})}
 	for result, want := range map[string]string{

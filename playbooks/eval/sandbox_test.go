@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/internal/child"
+	"orch/internal/testneed"
 )
 
 func TestMain(m *testing.M) {
@@ -98,6 +99,7 @@ func TestSandboxBoundsTheBundle(t *testing.T) {
 
 // Release 0.2.0 allowed 50 million instructions, and this playbook has 48 million.
 func TestALongPlaybookOfAnEarlierReleaseStaysWithinTheSteps(t *testing.T) {
+	testneed.Time(t)
 	b := bundleOf("long.star", map[string]string{"long.star": `def nothing():
     pass
 def repeat():
@@ -112,6 +114,7 @@ stack("long", services = [service("web", image = "nginx:1")])
 }
 
 func TestSandboxBoundsSteps(t *testing.T) {
+	testneed.Time(t)
 	b := bundleOf("long.star", map[string]string{"long.star": `def f():
     for i in range(1000000000):
         pass

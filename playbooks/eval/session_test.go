@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 )
 
 // typing is a session whose output is recorded.
@@ -89,6 +90,7 @@ stack("shop", services = [web])`,
 
 // A statement that exceeds a limit, or is interrupted, ends alone.
 func TestSessionLimits(t *testing.T) {
+	testneed.Time(t)
 	s := startTyping(t, "")
 	s.enter(`x = [1]`, "")
 	ctx, cancel := context.WithCancel(t.Context())

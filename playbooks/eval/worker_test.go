@@ -12,6 +12,7 @@ import (
 	"orch/builtins"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/internal/testneed"
 )
 
 func newWorker(t testing.TB, w *Worker) *Worker {
@@ -144,6 +145,7 @@ func TestWorkerBoundsMemory(t *testing.T) {
 }
 
 func TestWorkerSurvivesDeepNesting(t *testing.T) {
+	testneed.Time(t)
 	w := newWorker(t, &Worker{})
 	f := strategyOfText(1, "def f(r):\n    x = []\n    for i in range(900000):\n        x = [x]\n    str(x)\n")
 	if _, err := w.Next(f.q); err == nil {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/internal/testneed"
 	"orch/internal/testseed"
 )
 
@@ -72,6 +73,7 @@ func somePath(r *rand.Rand) (p string) {
 
 // No model of a server reads a path that gets past an open rule as one of a guarded rule.
 func TestNoReadingGetsPastAGuard(t *testing.T) {
+	testneed.Time(t)
 	guards := []*api.Rule{
 		{Users: []string{"ann:x"}}, {Allow: []string{"10.0.0.0/8"}}, {Certified: true}, {MaxBody: 1},
 		{ForwardAuth: &api.ForwardAuth{Service: "sso"}}, {RateLimit: &api.RateLimit{Requests: 1}},

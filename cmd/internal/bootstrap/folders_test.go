@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"orch/internal/testneed"
 )
 
 // Lines of the probe's output.
@@ -86,6 +88,7 @@ func TestUpgradeNamesForgottenFolders(t *testing.T) {
 
 // The service names the folders even if orch is stopped.
 func TestProbeReadsTheServicesFolders(t *testing.T) {
+	testneed.Time(t)
 	dir := t.TempDir()
 	o := &Options{DataDir: dir + "/data", BinDir: dir + "/bin"}
 	shell, err := os.ReadFile("/bin/sh")

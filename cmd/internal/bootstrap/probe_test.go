@@ -33,6 +33,7 @@ func shells(t *testing.T) [][]string {
 }
 
 func TestProbe(t *testing.T) {
+	testneed.Time(t)
 	dir := t.TempDir()
 	write(t, 0o755, dir+"/orch", `#!/bin/sh
 case "$1 $2" in
@@ -70,6 +71,7 @@ esac
 }
 
 func TestProbeOutlastsProgramsThatHang(t *testing.T) {
+	testneed.Time(t)
 	testneed.Programs(t, "timeout")
 	dir := t.TempDir()
 	for _, name := range []string{"df", "docker"} {
@@ -92,6 +94,7 @@ func TestProbeOutlastsProgramsThatHang(t *testing.T) {
 
 // The probe finds the clusters in users' default data folders, unless they were stopped or are the node's own.
 func TestProbeFindsLeftovers(t *testing.T) {
+	testneed.Time(t)
 	dir := t.TempDir()
 	t.Chdir(dir) // the path of a socket must be short
 	folder := func(home string) string { return home + "/.local/state/orch" }
@@ -138,6 +141,7 @@ func TestProbeFindsLeftovers(t *testing.T) {
 // If the binary is gone, the probe asks the one that the agent still runs. It doesn't look at the other processes, of
 // which a host may have thousands, not even at one with the same arguments, such as sudo.
 func TestProbeFindsARemovedBinary(t *testing.T) {
+	testneed.Time(t)
 	dir := t.TempDir()
 	t.Chdir(dir)
 	shell, err := os.ReadFile("/bin/sh")

@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/sshexec"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/internal/testneed"
 )
 
 // After `orch cluster restore` on n1, its port is taken. That used to leave n2 as the first engine of a new cluster.
@@ -37,6 +38,7 @@ func TestNoClusterIsFoundedBesideAStranger(t *testing.T) {
 }
 
 func TestProbeUnderstandsDataFoldersWithoutOrch(t *testing.T) {
+	testneed.Time(t)
 	dir := t.TempDir()
 	write(t, 0o600, dir+"/data/membership.json", `{"cluster_id": "c", "cluster_name": "prod",`+"\n"+`"node_id": "1"}`)
 	write(t, 0o600, dir+"/data/restored.json", `{"source": "a"}`)

@@ -13,6 +13,7 @@ import (
 
 // TestShellcheck checks all shell scripts of the repository: *.sh and those in .ci.
 func TestShellcheck(t *testing.T) {
+	testneed.Time(t)
 	testneed.Programs(t, "shellcheck")
 	root := filepath.Join("..", "..", "..")
 	var scripts []string

@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/internal/testneed"
 )
 
 // withTag returns the draft of a playbook whose db has the image db:1. A new stack gets its first digest.
@@ -44,6 +45,7 @@ func (h *history) scaleWebOften() {
 }
 
 func TestRevertsOutlastManyReleases(t *testing.T) {
+	testneed.Time(t)
 	rollBack := func(h *history) { h.commit(h.b.Rollback(t.Context(), "app", 0)) }
 	for name, c := range map[string]struct {
 		change func(*history)

@@ -13,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/probe"
 	"orch/engine/control/rollout"
+	"orch/internal/testneed"
 )
 
 // served returns the traffic of n requests, of which failures failed and slow took a second, not 10 ms.
@@ -106,6 +107,7 @@ func TestCompareWithoutTraffic(t *testing.T) {
 // TestCompareIsRarelyWrong counts verdicts on random traffic: equal versions are almost never worse than one
 // another, and a much worse one is found.
 func TestCompareIsRarelyWrong(t *testing.T) {
+	testneed.Time(t)
 	var random *rand.Rand
 	serve := func(n int, failing, factor float64) *api.TrafficCount {
 		c := &api.TrafficCount{Requests: uint64(n), Latency: make([]uint64, api.LatencyBuckets)}

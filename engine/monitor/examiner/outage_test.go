@@ -16,6 +16,7 @@ import (
 	"orch/engine/monitor/event"
 	"orch/engine/monitor/webhook"
 	"orch/engine/security/seal"
+	"orch/internal/testneed"
 	"orch/internal/testseed"
 )
 
@@ -141,6 +142,7 @@ func TestWhatWebhooksHearOfAnOutage(t *testing.T) {
 }
 
 func TestEveryAlarmGetsItsEnd(t *testing.T) {
+	testneed.Time(t)
 	ends := map[string]string{
 		"node.down": "node.up", "quorum.at_risk": "node.up", "node.runtime_down": "node.runtime_up",
 		api.ProblemRaised: api.ProblemEnded,
