@@ -73,6 +73,9 @@ func choose(suites []suite, racy, changes []string) []call {
 
 // callFor returns the tests of the suite that changes affect. The call has no files if there are none.
 func (s suite) callFor(changes []string) call {
+	isForeignTest := func(file string) bool { return strings.HasSuffix(file, "_test.go") && path.Dir(file) != s.folder }
+	changes = slices.DeleteFunc(slices.Clone(changes), isForeignTest)
+
 	c := call{folders: []string{s.folder}, files: matching(changes, s.covers)}
 	if len(c.files) > 0 {
 		return c

@@ -79,6 +79,7 @@ func TestChangesChooseTheirTests(t *testing.T) {
 		"net/deep/a.txt":             network,
 		"net/a.go":                   network + " make test PART=./net RACE=1",
 		"hosts/net_test.go":          network,
+		"net/a_test.go":              "make test PART=./net RACE=1",
 		"net/DESIGN.md":              "",
 		"network/a.go":               "",
 		"docs/deep/a.md":             "",
