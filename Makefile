@@ -91,7 +91,8 @@ lint:
 # `make test` has every package that these two lists leave, so a new package needs no entry. CI also runs the first
 # list: the packages of cmd, and those whose tests spend their time in real programs. The longest come first.
 programs := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./cmd/... ./agent/dataplane/firewall \
-	./engine/backup/cluster ./agent/backup/probe ./agent/backup/scratch ./engine/api/repository
+	./engine/backup/cluster ./agent/backup/probe ./agent/backup/scratch ./engine/api/repository \
+	./playbooks/packages/fetch
 # These run when a change calls for them (`make test-changed`), and before a release.
 others := ./cmd/e2e/hosts ./cmd/internal/testhosts ./cmd/e2e/docker ./agent/runtime/docker ./cmd/internal/build \
 	./cmd/e2e/backup ./agent/backup ./internal/restic ./cmd/e2e/library ./cmd/e2e/browser ./cmd/e2e/install \
@@ -105,10 +106,11 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 # $(call except,A,B) lists the packages of A that aren't in B.
 except = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 
-longest := ./engine/simulate/simtest ./engine/store ./agent/dataplane/ingress ./agent/dataplane/proxy ./playbooks/...
+longest := ./engine/store ./agent/dataplane/ingress ./agent/dataplane/proxy ./agent/runtime/process \
+	./engine/simulate/simtest ./internal/conventions ./internal/sizelimit ./playbooks/...
 
 # The arguments of `go test` for each part that has a name. Any other PART is a list of packages.
-part.default = -p 4 ./cmd/e2e/readme $(call except,$(longest) ./...,$(programs) $(others))
+part.default = -p 6 ./cmd/e2e/readme $(call except,$(longest) ./...,$(programs) $(others))
 part.programs = -p 3 -skip '^TestTickOn' $(call except,$(programs),$(others) ./cmd/e2e/readme ./cmd/e2e/vm) ./cmd/demo
 part.race = -p 4 -short $(call except,$(concurrent),$(raceless))
 part.race-all = -p 4 $(call except,./...,$(raceless))
