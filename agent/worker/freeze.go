@@ -69,11 +69,12 @@ const settleTimeout = 5 * time.Minute
 func (w *Worker) pause(
 	ctx context.Context, row *api.Volume, selects func(*task.Task) bool, maxPause time.Duration,
 ) (*freeze.Pause, error) {
-	waiting, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	if err := w.awaitUnknownWriters(waiting, row); err != nil {
+	deadline := time.Now().Add(settleTimeout)
+	if err := w.awaitUnknownWriters(ctx, row, deadline); err != nil {
 		return nil, fmt.Errorf("cannot freeze the tasks: %w", err)
 	}
+	waiting, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
 	open, err := w.gate.close(waiting, &barrier{selects, abort}, w.selected(selects))
 	if err != nil {
@@ -188,8 +189,9 @@ func (w *Worker) idsThatMayExist(ctx context.Context, r Runtime) (ids []string, 
 
 // awaitUnknownWriters waits until every running task that may write to a row has an actor. The mounts of the others
 // are unknown, so a pause would miss them. Before the first assignments, that is any task. Afterwards, it is the strays
-// of the row's stack, until the sweep has stopped them.
-func (w *Worker) awaitUnknownWriters(ctx context.Context, row *api.Volume) error {
+// of the row's stack, until the sweep has stopped them. The deadline interrupts no inspection, so that the error can
+// name the task.
+func (w *Worker) awaitUnknownWriters(ctx context.Context, row *api.Volume, deadline time.Time) error {
 	r := w.runtimes[row.GetRuntime()]
 	if r == nil {
 		return nil // there is no row, or no task of this node can mount it
@@ -210,7 +212,7 @@ func (w *Worker) awaitUnknownWriters(ctx context.Context, row *api.Volume) error
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		if !wake.Sleep(ctx, retryDelay/4) {
+		if time.Now().After(deadline) || !wake.Sleep(ctx, retryDelay/4) {
 			return fmt.Errorf("task %s still runs, although it isn't assigned to this node", ids[0])
 		}
 	}
