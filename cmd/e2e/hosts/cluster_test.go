@@ -13,13 +13,17 @@ import (
 	"orch/cmd/internal/testhosts"
 )
 
+//orch:covers agent/*.go agent/session agent/worker engine/*.go engine/clusterapi/leaderproxy engine/dispatch
+//orch:covers engine/membership engine/store cmd/internal/daemon
+
 // These match the agent and the engine: how often facts are refreshed at least, and when a silent node is down.
 const (
 	factsEvery = 10 * time.Second
 	downAfter  = 3 * time.Second
 )
 
-// TestClusterOnHosts: engines, nodes and helper processes fail on three hosts. Their orch has the race detector.
+// TestClusterOnHosts: engines, nodes and helper processes fail on three hosts. Their orch has the race detector,
+// and a node that misses three seconds of heartbeats fails the test. So it needs an idle machine, and runs alone.
 func TestClusterOnHosts(t *testing.T) {
 	all := newHosts(t, testhosts.Options{Docker: true})
 	all.DetectRaces()

@@ -22,8 +22,8 @@ import (
 // coreTests run for every change. They are listed as functions, so that none can drop out of CI by being renamed.
 // They don't call t.Parallel, because .ci/run runs other steps beside them.
 var coreTests = []func(*testing.T){
-	TestClusterOnHosts, TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing,
-	TestRoutesOnHosts, TestDeliveredFilesExecuteOnHosts, TestOldestDocker,
+	TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing, TestRoutesOnHosts,
+	TestDeliveredFilesExecuteOnHosts, TestOldestDocker,
 }
 
 // maxParallel limits the tests that run at once on a machine with many cores, where all hosts still share one disk.
