@@ -1,10 +1,11 @@
-package spec
+package spec_test
 
 import (
 	"strings"
 	"testing"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func TestRouteHost(t *testing.T) {
@@ -26,7 +27,7 @@ func TestRouteHost(t *testing.T) {
 		"shop example.com":         "! not a valid host name",
 		"":                         "! not a valid host name",
 	} {
-		got, problem := RouteHost(name)
+		got, problem := spec.RouteHost(name)
 		if wrong, fails := strings.CutPrefix(want, "! "); fails {
 			if !strings.Contains(problem, wrong) {
 				t.Errorf("%q: problem %q, want one with %q", name, problem, wrong)
@@ -58,7 +59,7 @@ func TestRouteClash(t *testing.T) {
 		{at("a.test", "/x"), passed, "a.test/x"},
 		{passed, at("*.test", "/"), ""},
 	} {
-		if got := RouteClash(c.a, c.b); got != c.want {
+		if got := spec.RouteClash(c.a, c.b); got != c.want {
 			t.Errorf("%v and %v: clash %q, want %q", c.a, c.b, got, c.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package spec
+package spec_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // Two services on one hostname would overwrite each other's cookie, unless the names differ.
@@ -19,7 +20,7 @@ func TestStickyCookiesClash(t *testing.T) {
 				Routes: []*api.RouteSpec{{Host: "a.test", Path: "/" + name, Sticky: sticky}},
 			})
 		}
-		if got := fmt.Sprint(Validate(stack)); strings.Contains(got, "also sets the cookie") != want {
+		if got := fmt.Sprint(spec.Validate(stack)); strings.Contains(got, "also sets the cookie") != want {
 			t.Errorf("cookie %q: %s", cookie, got)
 		}
 	}

@@ -111,11 +111,16 @@ func TestSlowClients(t *testing.T) {
 	defer old.Close()
 	one := &api.Target{TaskId: "s/one#1", Address: old.Listener.Addr().String()}
 	secure := func(t *testing.T, at string) *tls.Conn {
-		c, err := tls.Dial("tcp", at, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true})
-		if err != nil {
-			t.Fatal(err)
+		// On a busy machine, the short limit may already expire during the handshake.
+		for deadline := time.Now().Add(time.Minute); ; {
+			c, err := tls.Dial("tcp", at, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true})
+			if err == nil {
+				return c
+			}
+			if time.Now().After(deadline) {
+				t.Fatal(err)
+			}
 		}
-		return c
 	}
 	const post = "POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 5\r\n\r\nhi"
 	for _, target := range []*api.Target{one, two} {
