@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -39,20 +38,16 @@ func connects(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: [!] connects PORT")
 	}
-	deadline := time.After(Awaited)
-	for {
-		c, err := net.Dial("tcp", "127.0.0.1:"+args[0])
+	var err error
+	if !Becomes(Awaited, func() bool {
+		var c net.Conn
+		c, err = net.Dial("tcp", "127.0.0.1:"+args[0])
 		if err == nil {
 			c.Close()
 		}
-		if (err != nil) == neg {
-			return
-		}
-		select {
-		case <-deadline:
-			ts.Fatalf("never came to pass; the last connection: %v", err)
-		case <-time.After(30 * time.Millisecond):
-		}
+		return (err != nil) == neg
+	}) {
+		ts.Fatalf("never came to pass; the last connection: %v", err)
 	}
 }
 
@@ -66,19 +61,18 @@ func answers(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	request.Host = host
 	once := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	deadline := time.After(Awaited)
-	for {
-		last := ""
-		if a, err := once.Do(request); err != nil {
+	var last string
+	if !Becomes(Awaited, func() bool {
+		response, err := once.Do(request)
+		if err != nil {
 			last = err.Error()
-		} else if last = fmt.Sprint(a.StatusCode); a.Body.Close() == nil && last == args[0] {
-			return
+			return false
 		}
-		select {
-		case <-deadline:
-			ts.Fatalf("never came to pass; the last answer: %s", last)
-		case <-time.After(30 * time.Millisecond):
-		}
+		response.Body.Close()
+		last = fmt.Sprint(response.StatusCode)
+		return last == args[0]
+	}) {
+		ts.Fatalf("never came to pass; the last answer: %s", last)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"orch/cmd/e2e"
+	"orch/cmd/e2e/inprocess"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/socket"
 	"orch/engine/api"
@@ -143,9 +144,9 @@ func (f *fixture) serve(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle(apiconnect.NewHostServiceHandler(daemon{}))
 	mux.Handle(apiconnect.NewClusterServiceHandler(&clusterapi.Server{
-		Store: f, Key: f.key, Evaluator: evaluator{}, Strategy: strategy, Engines: oneEngine{}, NodeID: folder.ID,
+		Store: f, Key: f.key, Evaluator: inprocess.Evaluator{}, Strategy: strategy, Engines: oneEngine{},
 		Watch: func() clusterapi.Watcher { return silent{} }, Logger: slog.New(slog.DiscardHandler),
-		Nodes: noAgents{},
+		Nodes: noAgents{}, NodeID: folder.ID,
 	}))
 	// Nothing runs tasks here, so a command must not wait for them. It would retry most other errors.
 	mux.HandleFunc(apiconnect.ClusterServiceWatchStackProcedure, func(w http.ResponseWriter, _ *http.Request) {

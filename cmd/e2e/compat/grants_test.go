@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/cmd/e2e/inprocess"
 	"orch/engine/api"
 	"orch/engine/clusterapi"
 	"orch/engine/security/ca"
@@ -69,7 +70,7 @@ func TestGrantsAreInherited(t *testing.T) {
 func (f *fixture) deploysOnlyWhatItUsed(t *testing.T) {
 	strategy := &eval.Strategies{MaxTime: time.Hour}
 	server := &clusterapi.Server{
-		Store: f, Key: f.key, Evaluator: evaluator{}, Strategy: strategy, Nodes: noAgents{},
+		Store: f, Key: f.key, Evaluator: inprocess.Evaluator{}, Strategy: strategy, Nodes: noAgents{},
 	}
 	ctx := ca.With(t.Context(), ca.Identity{Role: ca.Operator, ID: "ci", Level: api.RoleDeploy, Verified: true})
 	plan := func(params string) error {

@@ -6,37 +6,18 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"orch/cmd/e2e/inprocess"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/term"
 	"orch/cmd/orch/deploy"
 	"orch/cmd/orch/language"
-	"orch/engine/api"
-	"orch/playbooks/eval"
 )
 
-// evaluator is like eval.Sandbox, in this process.
-type evaluator struct{}
-
-func (evaluator) Evaluate(ctx context.Context, b *api.Bundle, params string) (*api.StackSpec, []string, error) {
-	r, err := eval.Eval(ctx, eval.Options{Bundle: b, ParamsJSON: params, MaxTime: time.Hour})
-	if err != nil {
-		return nil, nil, err
-	}
-	var warnings []string
-	for _, w := range r.Warnings {
-		warnings = append(warnings, w.String())
-	}
-	return r.Spec, warnings, nil
-}
-
-// runInProcess is like run, but starts no program, which would cost much more than the command itself. It changes the
-// working directory and the environment until the test ends, so the test can't be a parallel one.
+// runInProcess is like run, but starts no program. It changes the working directory and the environment until the test
+// ends, so the test can't be a parallel one.
 func (d deployment) runInProcess(t *testing.T, args ...string) (stdout, stderr string) {
 	t.Chdir(d.files)
 	replaceEnvironment(t, d.environment(t))
@@ -53,11 +34,7 @@ func (d deployment) runInProcess(t *testing.T, args ...string) (stdout, stderr s
 
 // execute runs a command that deploys or evaluates a playbook, and returns its exit code.
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	root := &cobra.Command{Use: "orch", SilenceUsage: true, SilenceErrors: true}
-	root.SetOut(term.To(stdout))
-	root.SetErr(term.To(stderr))
-	root.AddCommand(deploy.Commands()...)
-	root.AddCommand(language.Commands(deploy.PrintPlan)...)
+	root := inprocess.Root(stdout, stderr, append(deploy.Commands(), language.Commands(deploy.PrintPlan)...))
 	clients.AddContextFlag(root)
 	return cli.Execute(ctx, root, args, clients.Explain)
 }

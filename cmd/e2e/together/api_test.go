@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/cmd/e2e/inprocess"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
@@ -41,8 +42,8 @@ func requestOf(ctx context.Context) request { return ctx.Value(requestKey{}).(re
 func (c *cluster) handler() http.Handler {
 	gate := &audit.Gate{Store: store{c}, Nodes: nodes{c}}
 	_, h := apiconnect.NewClusterServiceHandler(&clusterapi.Server{
-		Store: gate, Nodes: gate, Watch: c.watch, Evaluator: evaluator{}, Strategy: strategies, LogSource: nodes{c},
-		Key: c.key, History: c.history, Engines: engine{}, Images: layers{}, NodeID: hosts[0],
+		Store: gate, Nodes: gate, Watch: c.watch, Evaluator: inprocess.Evaluator{}, Strategy: strategies,
+		LogSource: nodes{c}, Key: c.key, History: c.history, Engines: engine{}, Images: layers{}, NodeID: hosts[0],
 		Enroll:     &enroll.Server{Store: gate, Key: c.key, PrepareToLeave: engine{}.PrepareToLeave},
 		Logger:     slog.New(slog.DiscardHandler),
 		Notify:     func(ctx context.Context, _ *api.Webhook, _ *api.Event) error { return gate.Record(ctx) },
@@ -123,17 +124,6 @@ func (w *responseWriter) WriteHeader(code int) {
 func (w *responseWriter) Write(p []byte) (int, error) {
 	w.Flush()
 	return w.body.Write(p)
-}
-
-// evaluator is like eval.Sandbox, in this process.
-type evaluator struct{}
-
-func (evaluator) Evaluate(ctx context.Context, b *api.Bundle, params string) (*api.StackSpec, []string, error) {
-	r, err := eval.Eval(ctx, eval.Options{Bundle: b, ParamsJSON: params})
-	if err != nil {
-		return nil, nil, err
-	}
-	return r.Spec, nil, nil
 }
 
 // nodes responds to queries as agents that have every image and no logs.

@@ -18,9 +18,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
+	"orch/cmd/e2e/inprocess"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
-	"orch/cmd/internal/term"
 	clustercommands "orch/cmd/orch/cluster"
 	deploycommands "orch/cmd/orch/deploy"
 	"orch/cmd/orch/inside"
@@ -188,7 +188,7 @@ func (s *shell) start(ts *testscript.TestScript, args []string) *process {
 		k := contextConnection{s.cluster, sync.OnceValues(operatorOfContext)}
 		ctx = clients.WithClient(ctx, apiconnect.NewClusterServiceClient(k, "http://cluster.test"))
 	}
-	root := newRoot(&p.stdout, &p.stderr, slices.Concat(deploycommands.Commands(), manage.Commands(),
+	root := inprocess.Root(&p.stdout, &p.stderr, slices.Concat(deploycommands.Commands(), manage.Commands(),
 		inside.Commands(), language.Commands(deploycommands.PrintPlan), clustercommands.Commands()))
 	clients.AddContextFlag(root)
 	root.SetIn(s.stdin)
@@ -241,22 +241,12 @@ func (p *process) print(ts *testscript.TestScript) {
 	ts.Check(os.Truncate(os.Stderr.Name(), 0))
 }
 
-// newRoot is like the root of cmd/orch, but it has no help, and its commands don't announce their cluster.
-func newRoot(stdout, stderr io.Writer, commands []*cobra.Command) *cobra.Command {
-	root := &cobra.Command{Use: "orch", SilenceUsage: true, SilenceErrors: true}
-	root.SetFlagErrorFunc(cli.FlagError)
-	root.SetOut(term.To(stdout))
-	root.SetErr(term.To(stderr))
-	root.AddCommand(commands...)
-	return root
-}
-
 // stderrKey is the key of a process's standard error in its context.
 type stderrKey struct{}
 
 // evaluateInProcess stands in for the child process in which a command evaluates a playbook.
 func evaluateInProcess(ctx context.Context, _ string, args []string, stdout io.Writer) (int, error) {
-	root := newRoot(stdout, ctx.Value(stderrKey{}).(io.Writer), language.Commands(deploycommands.PrintPlan))
+	root := inprocess.Root(stdout, ctx.Value(stderrKey{}).(io.Writer), language.Commands(deploycommands.PrintPlan))
 	return cli.Execute(ctx, root, args, clients.Explain), nil
 }
 

@@ -1,4 +1,4 @@
-// Site is a web server whose page names a script that only its own version, $VERSION, has.
+// Command site is a web server whose page names a script that only its own version, $VERSION, has.
 package main
 
 import (
