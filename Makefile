@@ -89,10 +89,10 @@ lint:
 	go tool staticcheck ./...
 
 # `make test` has every package that these two lists leave, so a new package needs no entry. CI also runs the first
-# list: the packages of cmd, and those whose tests spend their time in real programs. The longest come first.
-programs := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./cmd/... ./agent/dataplane/firewall \
-	./engine/backup/cluster ./agent/backup/probe ./agent/backup/scratch ./engine/api/repository \
-	./playbooks/packages/fetch
+# list: cmd, and the packages whose tests spend their time in real programs, sockets or disks. The longest come first.
+programs := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./engine/store ./agent/dataplane/... \
+	./agent/runtime/... ./engine/backup/cluster ./playbooks/eval ./cmd/... ./engine ./agent/volume/... \
+	./agent/backup/... ./agent/logs/... ./engine/api/repository ./playbooks/packages/...
 # These run when a change calls for them (`make test-changed`), and before a release.
 others := ./cmd/e2e/hosts ./cmd/internal/testhosts ./cmd/e2e/docker ./agent/runtime/docker ./cmd/internal/build \
 	./cmd/e2e/backup ./agent/backup ./internal/restic ./cmd/e2e/library ./cmd/e2e/browser ./cmd/e2e/install \
@@ -106,8 +106,7 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 # $(call except,A,B) lists the packages of A that aren't in B.
 except = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 
-longest := ./engine/store ./agent/dataplane/ingress ./agent/dataplane/proxy ./agent/runtime/process \
-	./engine/simulate/simtest ./internal/conventions ./internal/sizelimit ./playbooks/...
+longest := ./engine/simulate/simtest ./internal/conventions ./internal/sizelimit ./playbooks/...
 
 # The arguments of `go test` for each part that has a name. Any other PART is a list of packages.
 part.default = -p 6 ./cmd/e2e/readme $(call except,$(longest) ./...,$(programs) $(others))
