@@ -48,6 +48,11 @@ func (w *writer) pruneReleases(stack string) {
 			needed[number] = true
 		}
 	}
+	if w.set >= keepsVersions {
+		for _, number := range releasesForRollbacks(all) {
+			needed[number] = true
+		}
+	}
 	var deleted []*api.Release
 	for i, r := range all {
 		if len(all)-i > keptReleases && !needed[r.Number] {

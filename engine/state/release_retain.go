@@ -7,10 +7,43 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Which older releases a stack keeps, so that its next deployment can tell what operators have changed since the last.
+// Which older releases a stack keeps: those that a rollback may choose, and those by which its next deployment can tell
+// what operators have changed since the last.
 
-// keepsDeployments is the command set since which those releases are kept.
-const keepsDeployments = 14
+// The command sets since which those releases are kept.
+const (
+	keepsDeployments = 14
+	keepsVersions    = 15
+)
+
+// releasesForRollbacks returns the numbers of the releases that have brought the newest keptReleases versions that
+// worked. So neither scaling nor failed deployments push out the way back. all has the oldest release first.
+func releasesForRollbacks(all []*api.Release) (numbers []uint64) {
+	// A deployment doesn't always succeed itself. If a scale supersedes it, the scale shows that its version works.
+	var proof *api.Release
+	versions := 0
+	for _, r := range slices.Backward(all) {
+		if r.Outcome == api.OutcomeSucceeded {
+			proof = r
+		}
+		if proof == nil || KeepsVersion(r) || r.Outcome == api.OutcomeRolledBack {
+			continue
+		}
+		numbers = append(numbers, r.Number, proof.Number)
+		proof = nil
+		versions++
+		if versions == keptReleases {
+			break
+		}
+	}
+	return numbers
+}
+
+// IsRecentVersion reports whether a release is among the newest versions of its stack. If later releases are missing,
+// they have then brought no version that worked.
+func (v View) IsRecentVersion(r *api.Release) bool {
+	return slices.Contains(releasesForRollbacks(v.Releases(r.Stack)), r.Number)
+}
 
 // IsRefresh reports whether a release only installs newer images.
 func IsRefresh(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.Refresh("").Code }

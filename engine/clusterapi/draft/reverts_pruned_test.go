@@ -2,6 +2,7 @@ package draft
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,6 +45,16 @@ func (h *history) scaleWebOften() {
 	}
 }
 
+// updateWebOften is like scaleWebOften, with releases that each bring another version.
+func (h *history) updateWebOften() {
+	for _, image := range slices.Repeat([]string{"v3", "v2"}, 15) {
+		h.commit(h.b.amend(h.t.Context(), "app/web", func(_ *Draft, web *api.ServiceSpec) (*api.Phrase, error) {
+			web.Task.Image = image
+			return phrase.Update("web", "image"), nil
+		}))
+	}
+}
+
 func TestRevertsOutlastManyReleases(t *testing.T) {
 	testneed.Time(t)
 	rollBack := func(h *history) { h.commit(h.b.Rollback(t.Context(), "app", 0)) }
@@ -63,8 +74,8 @@ func TestRevertsOutlastManyReleases(t *testing.T) {
 			func(h *history) { rollBack(h); h.refreshOften(); rollBack(h) }, "rollback to 1 (release 3 by ann"},
 		"a removal that is no longer kept": {func(h *history) {
 			h.commit(h.b.RemoveService(t.Context(), "app/db", false))
-			h.scaleWebOften()
-		}, "remove db (release 24 or earlier)"},
+			h.updateWebOften()
+		}, "remove db (release 23 or earlier)"},
 		"the rollback of a refresh isn't reverted": {
 			func(h *history) { h.refreshOften(); rollBack(h); h.scale(6) }, "db=6 (release 34 by ann"},
 		"refreshes aren't reverted": {func(h *history) { h.refreshOften() }, ""},

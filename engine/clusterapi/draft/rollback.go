@@ -67,7 +67,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 // A stack keeps its last deployment, however many releases have followed.
 func (d *Draft) warnOfGapAfter(v state.View, target *api.Release) {
 	isNewest := target.Number == d.Base
-	if !isNewest && v.Release(target.Stack, target.Number+1) == nil {
+	if !isNewest && !v.IsRecentVersion(target) && v.Release(target.Stack, target.Number+1) == nil {
 		d.warnf("The release after %d is no longer kept, so this rollback may undo more than one change.",
 			target.Number)
 	}

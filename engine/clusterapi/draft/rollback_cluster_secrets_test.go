@@ -31,7 +31,7 @@ func TestARollbackSaysHowAClusterSecretGoesBack(t *testing.T) {
 	h.commit(h.b.Scale(t.Context(), "app/web", 2, nil))
 	_, err = h.rollback("--secrets")
 	require.EqualError(t, err, `stack "app" is at release 2, which is the same as release 1 apart from restarts, `+
-		"scaling and secrets, and has no older version that succeeded: there is nothing to roll back to")
+		"scaling and secrets, and keeps no older version that succeeded: there is nothing to roll back to")
 
 	const advice = "`orch secret rotate token --from FILE`"
 	h.commit(h.b.Rotate(t.Context(), "app", value("b")))

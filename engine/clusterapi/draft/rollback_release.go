@@ -66,7 +66,7 @@ func releaseBefore(v state.View, st *api.Stack, change *api.Release) (uint64, er
 	if olderThan != st.Release {
 		sameAs = fmt.Sprintf(", which is the same as release %d apart from restarts, scaling and secrets", olderThan)
 	}
-	return 0, refusal(Blocked, fmt.Errorf("stack %q is at release %d%s, and has no older version that succeeded: "+
+	return 0, refusal(Blocked, fmt.Errorf("stack %q is at release %d%s, and keeps no older version that succeeded: "+
 		"there is nothing to roll back to", st.Name, st.Release, sameAs))
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/engine/api"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
@@ -61,8 +63,34 @@ func TestEarlier(t *testing.T) {
 	release("v4", 1)
 	back(1) // as 10
 	release("v4", 1)
+	release("v4", 1)
 	back(10) // release 1 is no longer kept
 	back(0)
+}
+
+func TestNothingPushesTheWayBackOut(t *testing.T) {
+	for name, push := range map[string]func(h *history, i int32){
+		"scales":          func(h *history, i int32) { h.scale(2 + i%2) },
+		"failed releases": func(h *history, _ int32) { h.run(1, "bad"); h.scale(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistory(t)
+			h.run(1, "v1")
+			h.scale(2)
+			h.run(1, "v2")
+			for i := range int32(12) {
+				push(h, i)
+			}
+			h.scale(4)
+			d, err := h.b.Rollback(t.Context(), "app", 0)
+			require.NoError(t, err)
+			require.EqualValues(t, 1, d.Release.Repeats)
+			require.Empty(t, d.Warnings)
+			ofService, err := serviceRollbackTarget(h.b.View(), "app/web")
+			require.NoError(t, err)
+			require.EqualValues(t, 1, ofService.Number)
+		})
+	}
 }
 
 // repeat commits a kept release again, as a rollback does.

@@ -37,7 +37,7 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 		}
 	}
 	return nil, refusal(Blocked, fmt.Errorf(
-		"stack %q is at release %d, and service %s has no older version that succeeded: there is nothing to "+
+		"stack %q is at release %d, and keeps no older version of service %s that succeeded: there is nothing to "+
 			"roll back to", svc.Stack, v.Stack(svc.Stack).Release, svc.Name))
 }
 
