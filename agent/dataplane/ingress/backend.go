@@ -62,6 +62,7 @@ type backend struct {
 	mu                sync.Mutex
 	service           string
 	wokeAt            time.Time // when a service with autoscale got its first target
+	downSince         time.Time // zero while there are targets, or the service is meant to have none
 	targets           []*api.Target
 	assetTargets      []*api.Target     // the targets and the draining tasks; nil unless the rule has assets
 	counts            map[string]int    // connections, or requests, by task
@@ -92,6 +93,12 @@ func (b *backend) set(r *api.Route) {
 	b.taskTLS.Store(taskTLSOf(r.Rule, b.taskTLS.Load(), b.limits.Handshake))
 	if r.Autoscaled != nil && len(b.targets) == 0 {
 		b.wokeAt = time.Now() // the last update that gets here is the one that brings the first target
+	}
+	isDown := len(r.Targets) == 0 && !r.Rule.GetClosed() && !r.Autoscaled.GetAsleep()
+	if !isDown {
+		b.downSince = time.Time{}
+	} else if b.downSince.IsZero() {
+		b.downSince = time.Now()
 	}
 	b.setTenures(r)
 	b.setTargets(r.Targets)
@@ -163,6 +170,7 @@ func (b *backend) unpublish() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.isUnpublished = true
+	b.downSince = time.Time{}
 	b.setTenures(nil)
 	b.setTargets(nil)
 	b.assetTargets = nil

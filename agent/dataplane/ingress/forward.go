@@ -143,12 +143,21 @@ func (b *backend) reserveTarget(ctx context.Context, a attempt, state *retryStat
 	return target, nil
 }
 
-// holdFor returns how long to wait for a task: as long as usual, unless the service has autoscale.
+// holdFor returns how long to wait for a task: as long as usual, unless the service has autoscale or has been down
+// for long.
 func (b *backend) holdFor(usual time.Duration) time.Duration {
+	hold := usual
 	if b.meter.Load() != nil {
-		return b.limits.WakeHold
+		hold = b.limits.WakeHold
 	}
-	return usual
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	// Holding bridges a restart or a move. After two whole periods, it is an outage, and clients are better off with
+	// an error that they can show or fail over on.
+	if !b.downSince.IsZero() && time.Since(b.downSince) > 2*max(hold, holdTimeout) {
+		return 0
+	}
+	return hold
 }
 
 // holdRequest waits for a target as long as the client stays connected, but no longer than state.holdUntil.
