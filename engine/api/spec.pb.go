@@ -783,7 +783,9 @@ type RouteSpec struct {
 	// the path that clients ask for, without a slash at the end unless it is "/". Empty: none.
 	Assets string `protobuf:"bytes,31,opt,name=assets,proto3" json:"assets,omitempty"`
 	// tls "secret": what nodes serve while `certificate` and `key` are no usable pair; set by the engine.
-	LastGoodPair  *CertificatePair `protobuf:"bytes,32,opt,name=last_good_pair,json=lastGoodPair,proto3" json:"last_good_pair,omitempty"`
+	LastGoodPair *CertificatePair `protobuf:"bytes,32,opt,name=last_good_pair,json=lastGoodPair,proto3" json:"last_good_pair,omitempty"`
+	// tls "acme": the route had tls "off", so it is like `plain` while its host has no certificate; set by the engine.
+	HadNoTls      bool `protobuf:"varint,33,opt,name=had_no_tls,json=hadNoTls,proto3" json:"had_no_tls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,6 +1042,13 @@ func (x *RouteSpec) GetLastGoodPair() *CertificatePair {
 		return x.LastGoodPair
 	}
 	return nil
+}
+
+func (x *RouteSpec) GetHadNoTls() bool {
+	if x != nil {
+		return x.HadNoTls
+	}
+	return false
 }
 
 // CertificatePair names the values of two secrets: a certificate chain and its private key.
@@ -4742,7 +4751,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05every\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x12\x18\n" +
 	"\x04when\x18\x05 \x01(\tB\x04\x88\xb5\x18\n" +
-	"R\x04when\"\x99\f\n" +
+	"R\x04when\"\xc1\f\n" +
 	"\tRouteSpec\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -4781,7 +4790,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\n" +
 	"share_with\x18\x1e \x03(\tB\b\x88\xb5\x18\v\x98\xb5\x18\x01R\tshareWith\x12 \n" +
 	"\x06assets\x18\x1f \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06assets\x12H\n" +
-	"\x0elast_good_pair\x18  \x01(\v2\x18.orch.v1.CertificatePairB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\flastGoodPair\x1a:\n" +
+	"\x0elast_good_pair\x18  \x01(\v2\x18.orch.v1.CertificatePairB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\flastGoodPair\x12&\n" +
+	"\n" +
+	"had_no_tls\x18! \x01(\bB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\bhadNoTls\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +

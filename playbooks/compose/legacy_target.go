@@ -138,6 +138,7 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 		resetToDeclared(svc.Task, programs[i].Task)
 		for _, r := range svc.Routes {
 			r.Digests, r.LastGoodPair = nil, nil
+			r.HadNoTls = false
 		}
 	}
 	return s

@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -66,6 +67,11 @@ func (t *table) routesOf(s *api.EndpointService, r *api.RouteSpec, targets []*ap
 		served = append(served, schemeHTTPS)
 		canonical = schemeHTTPS
 	}
+	// A redirect to HTTPS would take a working site down until the CA has issued.
+	staysPlain := r.HadNoTls && !t.hasCertificate(r.Host)
+	if staysPlain {
+		canonical = schemeHTTP
+	}
 	for _, name := range r.RedirectFrom {
 		for _, on := range served {
 			add(on, &api.Rule{Host: name, Path: "/", Redirect: t.redirect(host, on, canonical), AccessLog: r.AccessLog})
@@ -78,7 +84,7 @@ func (t *table) routesOf(s *api.EndpointService, r *api.RouteSpec, targets []*ap
 	}
 	secure := withHSTS(rule, r)
 	add(schemeHTTPS, secure)
-	if r.Plain {
+	if r.Plain || staysPlain {
 		add(schemeHTTP, rule)
 		return all
 	}
@@ -89,6 +95,13 @@ func (t *table) routesOf(s *api.EndpointService, r *api.RouteSpec, targets []*ap
 	redirect.PlainOnly = true
 	add(schemeHTTP, redirect)
 	return all
+}
+
+// hasCertificate reports whether the engine has sent a certificate for a host name. As in the proxy, a wildcard only
+// counts for a name without an entry of its own.
+func (t *table) hasCertificate(host string) bool {
+	_, parent, _ := strings.Cut(host, ".")
+	return len(cmp.Or(t.certificates[host], t.certificates["*."+parent]).GetChain()) > 0
 }
 
 // routeFor returns the route for a rule on the HTTP or HTTPS port. A rule that always redirects gets no targets.

@@ -112,6 +112,37 @@ func TestRules(t *testing.T) {
 	}
 }
 
+func TestAPlainRouteOnlyRedirectsOnceItHasACertificate(t *testing.T) {
+	var tab table
+	tab.follow(&api.Endpoints{
+		Full: true, Routing: &api.EndpointRouting{HttpPort: 80, HttpsPort: 443},
+		Services: []*api.EndpointService{{Id: "s/web", Routes: []*api.RouteSpec{
+			{Host: "a.test", Path: "/", Tls: api.TLSAcme, HadNoTls: true, RedirectFrom: []string{"www.test"}},
+		}}},
+	})
+	for _, c := range []struct {
+		certificate *api.NameCertificate
+		want        string
+	}{
+		{&api.NameCertificate{Name: "a.test", Token: "pending"}, "www.test -> http://a.test; a.test -> ; "},
+		{
+			&api.NameCertificate{Name: "a.test", Chain: [][]byte{{1}}},
+			"www.test -> https://a.test; a.test -> https://a.test; ",
+		},
+	} {
+		tab.follow(&api.Endpoints{Certificates: []*api.NameCertificate{c.certificate}})
+		got := ""
+		for _, r := range tab.routes("n", nil) {
+			if r.Port == 80 {
+				got += r.Rule.Host + " -> " + r.Rule.Redirect + "; "
+			}
+		}
+		if got != c.want {
+			t.Errorf("with %v: got %q, want %q", c.certificate, got, c.want)
+		}
+	}
+}
+
 // The certificate of a route in secrets follows its service.
 func TestCertificatesInSecrets(t *testing.T) {
 	var tab table

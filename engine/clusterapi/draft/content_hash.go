@@ -45,6 +45,7 @@ func declaredHash(s *api.StackSpec) string {
 		}
 		for _, r := range svc.Routes {
 			r.Digests, r.LastGoodPair = nil, nil
+			r.HadNoTls = false
 		}
 	}
 	return spec.Hash(s)

@@ -11,18 +11,23 @@ import (
 	"orch/engine/state"
 )
 
-// storesStandIns is the command set since which a release can bring stand-ins for certificates.
-const storesStandIns = 14
+const (
+	// storesStandIns is the command set since which a release can bring stand-ins for certificates.
+	storesStandIns = 14
+	// delaysRedirects is the command set since which a route can serve plain HTTP until it has a certificate.
+	delaysRedirects = 15
+)
 
 // bridgeFirstCertificates looks after the host names that work now, and that a draft leaves to a CA which has issued no
-// certificate for them yet. A name keeps the pair of its cert() until then. One without a pair gets a warning. old is
-// what the stack runs.
+// certificate for them yet. Until then, a name keeps the pair of its cert(), and a route without TLS keeps serving
+// plain HTTP. Any other name gets a warning. old is what the stack runs.
 func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *Draft) error {
 	now := time.Now()
 	running := routesOf(old)
 	own := &certs.Own{View: v, Stack: d.Release.Stack, Open: b.Key.Open}
 	d.standIns = nil
 	for _, r := range routesOf(d.Release.Spec) {
+		r.HadNoTls = v.Cluster().GetVersion() >= delaysRedirects && mayStayPlain(running, r)
 		if r.Tls != api.TLSAcme {
 			continue
 		}
@@ -35,7 +40,7 @@ func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *D
 			}
 			pair, _ := servedFor(own, running, name)
 			if !canStandIn(v, pair, now) {
-				if !hasValid {
+				if !hasValid && !r.HadNoTls {
 					d.warnOfFirstCertificate(v, r, name)
 				}
 				continue
@@ -49,6 +54,22 @@ func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *D
 	}
 	return nil
 }
+
+// mayStayPlain reports whether a route turns to a CA from plain HTTP, and would expose nothing that isn't exposed now.
+// The route keeps that mark, so that an unchanged file plans no change.
+func mayStayPlain(running []*api.RouteSpec, r *api.RouteSpec) bool {
+	if r.Tls != api.TLSAcme || r.ClientCa != "" {
+		return false
+	}
+	return slices.ContainsFunc(running, func(o *api.RouteSpec) bool {
+		isPlain := o.Tls == api.TLSOff || o.HadNoTls
+		// Visitors must not be asked for a password over HTTP because a login was added together with TLS.
+		getsLogin := hasLogin(r) && !hasLogin(o)
+		return o.Host == r.Host && o.Path == r.Path && isPlain && !getsLogin
+	})
+}
+
+func hasLogin(r *api.RouteSpec) bool { return r.Auth != "" || r.ForwardAuth != nil }
 
 // isServedWithoutCA reports whether a route serves a host name in another way than with a public CA's certificate.
 func isServedWithoutCA(routes []*api.RouteSpec, name string) bool {

@@ -95,12 +95,30 @@ func TestAnUnusablePairDoesNotReplaceAnIssuedCertificate(t *testing.T) {
 func TestAWorkingRouteIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 	chain, key := newPairFiles(t)
 	h := newHistory(t)
-	h.commit(h.routedDraft(api.TLSOff, chain, key, "", "x.a.test"))
+	h.commit(h.routedDraft(api.TLSPassthrough, chain, key, "", "x.a.test"))
 	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
 	require.Len(t, d.Warnings, 1)
 	require.Contains(t, d.Warnings[0], "route x.a.test: it has no certificate until the CA has issued")
 	require.Contains(t, d.Warnings[0], "`orch rollback app 1`")
 	require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
+}
+
+func TestOnlyAPlainRouteStaysPlainUntilItsFirstCertificate(t *testing.T) {
+	chain, key := newPairFiles(t)
+	h := newHistory(t)
+	h.commit(h.routedDraft(api.TLSOff, chain, key, "", "x.a.test"))
+	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "y.a.test"))
+	require.Empty(t, d.Warnings)
+	routes := routesOf(d.Release.Spec)
+	require.True(t, routes[0].HadNoTls)
+	require.False(t, routes[1].HadNoTls, "a new route has never been plain")
+
+	unchanged, err := h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "y.a.test")
+	require.NoError(t, err)
+	require.Empty(t, unchanged.Changes)
+
+	guarded := &api.RouteSpec{Host: "x.a.test", Path: "/", Tls: api.TLSAcme, Auth: "users"}
+	require.False(t, mayStayPlain(routes, guarded), "its passwords would travel without TLS")
 }
 
 func TestARedirectedNameIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
