@@ -11,7 +11,7 @@ const maxEntryRows = 2000
 // entries packs all decisions of a pass into log entries.
 func (p *planner) entries() []*api.Changes {
 	out := packer{full: p.expirations, entry: &api.Changes{}, ledger: p.ledger, neededRows: p.neededRows}
-	out.add(&api.Changes{Change: p.endedDrains})
+	out.add(&api.Changes{Change: p.yielded})
 	for _, advance := range p.advances {
 		out.flushIfFull()
 		// An op and the slots that it changes are stored together, so an entry may exceed maxEntryRows by one advance.

@@ -56,7 +56,7 @@ type planner struct {
 
 	// What the pass has decided, before it is packed into entries.
 	expirations []*api.Changes    // each fails an operation on volumes
-	endedDrains []*api.TaskChange // of lingering tasks whose room is needed; their services may have no plan
+	yielded     []*api.TaskChange // of spare and lingering tasks whose room is needed; their services may have no plan
 	releases    []*api.ReleaseChange
 	advances    []*api.RolloutAdvance
 	plans       []servicePlan

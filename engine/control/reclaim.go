@@ -7,6 +7,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/schedule"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // A task that was scaled away first drains, and then may linger for long to finish its requests. Its room counts as
@@ -14,6 +15,8 @@ import (
 //
 // For example, web.3 and web.4 linger on node a, and db.1 fits nowhere. A trial placement shows that db.1 would fit on
 // a without them. makeRoom then finds that web.3 can stay, and only ends web.4.
+//
+// A spare task (state.IsSpare) yields in the same way, except that it is told to stop, and drains first.
 
 // reclaim ends the lingering tasks that are in the way of requests without room. It gives no task a node. The decisions
 // that it returns only differ for a task that would have stopped its predecessor for lack of room: if there will be
@@ -115,14 +118,26 @@ func (p *planner) makeRoom(node string, requests []schedule.Request, followed st
 	}
 	isRefused := func(d schedule.Decision) bool { return d.Node == "" }
 	for _, t := range p.view.TasksOn(node) {
-		if !state.IsLingering(t) {
+		if !yieldsRoom(t) {
 			continue
 		}
 		stays[t.Id] = true
 		if slices.ContainsFunc(schedule.Place(cluster, requests), isRefused) {
 			stays[t.Id] = false
-			ended := &api.TaskChange{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}
-			p.endedDrains = append(p.endedDrains, ended)
+			p.yielded = append(p.yielded, yield(t, followed))
 		}
 	}
+}
+
+func yieldsRoom(t *api.Task) bool { return state.IsLingering(t) || state.IsSpare(t) }
+
+// yield returns the change by which a spare or lingering task gives up its room.
+func yield(t *api.Task, followed state.NodeProgress) *api.TaskChange {
+	if state.IsSpare(t) {
+		return &api.TaskChange{
+			Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: phrase.SlotUnwanted,
+			ClearWait: true,
+		}
+	}
+	return &api.TaskChange{Id: t.Id, Drained: true, Cut: followed.InFlight[t.Id]}
 }

@@ -11,7 +11,7 @@ import (
 // clusterAfterScaleDown shows the scheduler the cluster as it will be once tasks that were scaled away have ended.
 type clusterAfterScaleDown struct {
 	loadedCluster
-	keeps func(lingering *api.Task) bool // chooses the lingering tasks that still take room
+	keeps func(lingering *api.Task) bool // chooses the spare and lingering tasks that still take room
 }
 
 func keepingLingering(cluster loadedCluster) clusterAfterScaleDown {
@@ -24,7 +24,7 @@ func withoutLingering(cluster loadedCluster) clusterAfterScaleDown {
 
 // isGone reports whether a task's room counts as free.
 func (v clusterAfterScaleDown) isGone(t *api.Task) bool {
-	if state.IsLingering(t) {
+	if yieldsRoom(t) {
 		return !v.keeps(t)
 	}
 	if !state.IsScaledAway(t) {

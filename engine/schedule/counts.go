@@ -52,7 +52,8 @@ func newServiceCounts(liveByNode map[string]int, tasks []*api.Task) *serviceCoun
 		}
 	}
 	for _, t := range tasks {
-		if state.Live(t) && t.NodeId != "" && counts.newest[t.SlotId] != t {
+		isLeaving := counts.newest[t.SlotId] != t || state.IsSpare(t)
+		if state.Live(t) && t.NodeId != "" && isLeaving {
 			counts.slots[t.NodeId]--
 		}
 	}

@@ -71,7 +71,6 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 	}
 	d.noteDataInContainers(b.View())
 	b.warnOfNodes(ctx, d)
-	d.warn(surplusNotes(b.View(), d.Release.Spec)...)
 	// The code of alerts and scaling policies is in the bundle, not in the spec. If nothing else has changed, an edit
 	// to that code must still cause a release.
 	if len(d.Changes) == 0 {

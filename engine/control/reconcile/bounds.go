@@ -109,7 +109,7 @@ func (s *service) isCompleted(slot *api.Slot) bool {
 
 // taskCount is what the tasks of one slot mean for the bounds.
 type taskCount struct {
-	live       int  // without those that stand by for an operation on volumes, are unreachable, or linger
+	live       int  // without those that stand by for an operation on volumes, are unreachable, linger or are spare
 	inRotation bool // one of them gets new connections from every node
 }
 
@@ -119,7 +119,7 @@ func (s *service) countTasks(slot string) taskCount {
 		if !state.Live(t) {
 			continue
 		}
-		if s.isUncommittedStandby(t) || s.isUnreachable(t) || state.IsLingering(t) {
+		if s.isUncommittedStandby(t) || s.isUnreachable(t) || state.IsLingering(t) || s.isSpare[t.Id] {
 			continue
 		}
 		count.live++

@@ -102,6 +102,7 @@ type service struct {
 	budget     budget // not used for a job, or a service that is shutting down
 	evictions  []eviction
 	hasNewWait map[string]bool // ids of the tasks whose wait this plan decides
+	isSpare    map[string]bool // ids of the tasks that a lower count doesn't stop yet
 
 	// Caches, each of which belongs to the method that its comment names.
 	unfit        map[string]*api.Phrase        // whyUnfit, by node id

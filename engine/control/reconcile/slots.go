@@ -21,6 +21,7 @@ func (s *service) planSlots() {
 		keys = append(keys, slot.Key)
 	}
 	s.Near = s.anchorsOf(keys)
+	s.isSpare = s.findSpareTasks(unwanted)
 
 	// The steps below use up the budget, so the earlier ones have precedence.
 	s.budget = s.newBudget(regular)

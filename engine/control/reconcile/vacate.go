@@ -21,6 +21,8 @@ func (s *service) vacate(slot *api.Slot) {
 		switch {
 		case s.isLost(t): // its node was removed or is unreachable, so no agent would report its end
 			s.giveUpIfLost(t)
+		case s.isSpare[t.Id]:
+			s.setWaitOnce(t, s.newWait(phrase.Spare))
 		case mustStop || s.holdsUpNewMode(t):
 			s.stopRegardless(t, phrase.SlotUnwanted)
 		default:

@@ -130,7 +130,8 @@
 //	scaling restarts nothing, scale-down keeps the balance:
 //	    slots_and_scale scaling_restarts_nothing_in_a_volume scale_down_keeps_the_balance
 //	    scale_down_by_spread scale_down_drops_what_does_not_serve scale_during_a_rollout
-//	    scale_after_a_rollback scale_down_by_labels_with_slashes
+//	    scale_after_a_rollback scale_down_by_labels_with_slashes scale_down_with_a_new_version
+//	    scale_down_with_larger_tasks
 //	autoscale: releases keep the count and the pin, and no count holds up a release:
 //	    autoscale_keeps_its_count autoscale_in_a_release autoscale_hides_nothing TestCountsAreCarriedOut
 //	a sleeping service wakes for requests, releases, jobs and backups, and keeps its data:
