@@ -2236,9 +2236,10 @@ type Release struct {
 	Source     *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"` // unset: unknown
 	// How a rollback replaces tasks: policy | now | strategy. Empty: it is carried out like any other release.
 	Pace          string        `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
-	Regressions   []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"` // at most one for each service; they never change
-	Checkout      *Checkout     `protobuf:"bytes,22,opt,name=checkout,proto3" json:"checkout,omitempty"`       // unset: unknown
-	Refresh       *Refresh      `protobuf:"bytes,23,opt,name=refresh,proto3" json:"refresh,omitempty"`         // set if it only installs newer images
+	Regressions   []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"`                     // at most one for each service; they never change
+	Checkout      *Checkout     `protobuf:"bytes,22,opt,name=checkout,proto3" json:"checkout,omitempty"`                           // unset: unknown
+	Refresh       *Refresh      `protobuf:"bytes,23,opt,name=refresh,proto3" json:"refresh,omitempty"`                             // set if it only installs newer images
+	StartsStack   bool          `protobuf:"varint,24,opt,name=starts_stack,json=startsStack,proto3" json:"starts_stack,omitempty"` // the stack was stopped, and this release has started it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2432,6 +2433,13 @@ func (x *Release) GetRefresh() *Refresh {
 		return x.Refresh
 	}
 	return nil
+}
+
+func (x *Release) GetStartsStack() bool {
+	if x != nil {
+		return x.StartsStack
+	}
+	return false
 }
 
 // Checkout is where a playbook was deployed from, according to the client. It tells the next version of a project from
@@ -7382,7 +7390,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"pastImages\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xde\a\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x87\b\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -7411,7 +7419,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x12;\n" +
 	"\vregressions\x18\x15 \x03(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\vregressions\x123\n" +
 	"\bcheckout\x18\x16 \x01(\v2\x11.orch.v1.CheckoutB\x04\x88\xb5\x18\x0eR\bcheckout\x120\n" +
-	"\arefresh\x18\x17 \x01(\v2\x10.orch.v1.RefreshB\x04\x88\xb5\x18\x0eR\arefresh\x1a:\n" +
+	"\arefresh\x18\x17 \x01(\v2\x10.orch.v1.RefreshB\x04\x88\xb5\x18\x0eR\arefresh\x12'\n" +
+	"\fstarts_stack\x18\x18 \x01(\bB\x04\x88\xb5\x18\x0fR\vstartsStack\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb6\x01\n" +

@@ -51,10 +51,12 @@ func (w *writer) putService(d declaredService, stackWasStopped bool) (action str
 		w.supersedeRollout(old, phrase.NewerRelease) // createStableService would give another reason
 		w.createStableService(d.release.Stack, d.releasedSpec(), old)
 		return api.ActionCreate
-	case stackWasStopped:
-		// There are no tasks to replace, so the release has nothing to wait for [stop_and_start].
-		w.createStableService(d.release.Stack, d.releasedSpec(), old)
-		return noStep
+	case stackWasStopped && !d.release.StartsStack:
+		w.declareStopped(d, old)
+		return noStep // no task starts, so the release has nothing to wait for
+	case d.release.StartsStack && w.bringsOtherTasks(d, old):
+		w.createService(d, old) // [start_by_a_release]
+		return api.ActionCreate
 	case old == nil || old.Removed || old.Spec.GetMode() != d.spec.Mode:
 		w.createService(d, old)
 		if d.spec.Job.GetOnDemand() {
@@ -157,6 +159,10 @@ func (w *writer) adoptUnprovenChanges(d declaredService, svc *api.Service) (acti
 	}
 	if isUnproven(svc) {
 		return api.ActionCreate // or the release would succeed although no task is ready [monitor_declared_again]
+	}
+	// A release has created the service again, as in a stopped stack, and has failed or was superseded.
+	if w.set >= provesStarts && svc.Version != svc.StableVersion && svc.RolloutId == "" {
+		return api.ActionCreate
 	}
 	if svc.StableSpec == svc.Spec || isSameSpec(svc.StableSpec, d.spec) { // equal pointers save the comparison
 		return noStep

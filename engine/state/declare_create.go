@@ -111,6 +111,9 @@ func (w *writer) needsFirstRollout(r *api.Release, s *api.ServiceSpec) bool {
 	}
 	// A new service may find data, for example if its stack was removed and is deployed again.
 	hasSnapshots := len(s.Update.GetSnapshot()) > 0 && w.HasVolumes(r.Stack)
-	hasJobs := len(s.Update.GetBefore()) > 0 || len(s.Update.GetAfter()) > 0
-	return hasSnapshots || hasJobs
+	return hasSnapshots || hasRolloutJobs(s)
+}
+
+func hasRolloutJobs(s *api.ServiceSpec) bool {
+	return len(s.Update.GetBefore()) > 0 || len(s.Update.GetAfter()) > 0
 }

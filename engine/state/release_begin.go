@@ -79,6 +79,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, options beginOption
 		st.Stopped = false
 	}
 	st.Removed = false
+	r.StartsStack = w.set >= provesStarts && wasStopped && !st.Stopped
 	if TakesDataBack(r) {
 		st.StableRelease = r.Number // the code of no other release fits the data
 	}

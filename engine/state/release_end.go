@@ -42,10 +42,11 @@ func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) 
 // concludeServices follows a release that has succeeded, or has failed without a rollback. It ends the rollouts that
 // never had their turn, and marks the services that work as stable.
 func (w *writer) concludeServices(r *api.Release) {
+	awaitsStart := w.set >= provesStarts && w.Stack(r.Stack).GetStopped() && r.Outcome == api.OutcomeSucceeded
 	for _, svc := range w.ServicesOf(r.Stack) {
 		rollout := w.Rollout(svc.RolloutId)
 		neverStarted := rollout.GetRelease() == r.Number && rollout.Outcome == "" && !hasBegun(rollout)
-		if neverStarted {
+		if neverStarted && !awaitsStart {
 			w.endRollout(rollout, api.OutcomeFailed, phrase.NeverStarted(r.Number))
 		} else if isProvenBy(r, svc, rollout) {
 			w.markStable(svc)

@@ -112,6 +112,9 @@ func (w *writer) advanceRollout(advance *api.RolloutAdvance) {
 	if reachedEarlierVersion || returnedToWhatRan {
 		w.markStable(w.Service(r.ServiceId))
 	}
+	if advance.Outcome == api.OutcomeSucceeded && w.hasOutlivedRelease(r) { // no release is going to end for it
+		w.markStable(w.Service(r.ServiceId))
+	}
 
 	w.putRolloutSlots(r, advance.Slots)
 	if advance.Run != nil { // the op starts a job, such as a migration

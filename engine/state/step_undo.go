@@ -29,6 +29,11 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	case ownsRollout && step.Action == api.ActionRollout:
 		if !isUnproven(old) { // only the stable release can tell an operator's count of 0 from a playbook's
 			rollout = shallowRollout(rollout)
+			if w.set >= provesStarts && rollout.From == nil && old.StableSpec.Mode == old.Spec.Mode {
+				// The release has joined the rollout with which the stack started. Without a version to return to, the
+				// service would start the new one, although its jobs may have failed.
+				rollout.From, rollout.FromVersion = old.StableSpec, old.StableVersion
+			}
 			rollout.From = w.specAfterUndo(step, old, rollout.From)
 		}
 		w.rollBack(rollout, phrase.ReasonOf(r)) // it stores the rollout, and gives the service From

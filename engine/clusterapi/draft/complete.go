@@ -243,7 +243,6 @@ func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	}
 	d.Changes = d.volumeNames.Changes(old, d.Release.Spec)
 	d.warnOfAbsentNodes(v)
-	d.warnOfStartWithoutRollout(v)
 	if !d.isRollback { // a rollback may yet be told to take the data back, so SetPace does this for it
 		d.warnOfRuns(v)
 	}

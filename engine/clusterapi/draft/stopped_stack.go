@@ -2,9 +2,7 @@ package draft
 
 import (
 	"fmt"
-	"slices"
 
-	"orch/engine/api"
 	"orch/engine/state"
 )
 
@@ -21,20 +19,4 @@ func checkNoStart(v state.View, stack string) error {
 			"`orch stack stop %[1]s` first", stack))
 	}
 	return nil
-}
-
-// warnOfStartWithoutRollout says that the new versions with which a draft starts a stopped stack aren't proven. It
-// needs Draft.Changes.
-func (d *Draft) warnOfStartWithoutRollout(v state.View) {
-	st := v.Stack(d.Release.Stack)
-	if !st.GetStopped() || st.Removed || d.KeepStopped {
-		return
-	}
-	isNewVersion := func(c *api.Change) bool {
-		return c.Kind == api.KindService && (c.Effect == api.EffectRollout || c.Action == api.ChangeCreate)
-	}
-	if slices.ContainsFunc(d.Changes, isNewVersion) {
-		d.warn(fmt.Sprintf("Stack %s is stopped, so the release starts it without a rollout. It runs no `before` or "+
-			"`after` jobs, counts as succeeded at once, and isn't rolled back if its tasks fail.", st.Name))
-	}
 }

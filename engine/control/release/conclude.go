@@ -98,6 +98,6 @@ func (p *plan) isUndoneOnFailure() bool {
 	if policy == api.OnFailureContinue || policy == api.OnFailurePause {
 		return false
 	}
-	// A first release has nothing to return to. After data has gone back, the newer versions must stay away.
-	return p.stack.StableRelease > 0 && !p.takesDataBack()
+	// A cold start has nothing to return to. After data has gone back, the newer versions must stay away.
+	return !p.view.IsColdStart(p.release) && !p.takesDataBack()
 }

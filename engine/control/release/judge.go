@@ -124,8 +124,8 @@ func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string
 		return api.StepBegun, nil
 	case current.Converged:
 		return api.StepDone, nil
-	case current.Failed && p.stack.StableRelease == 0:
-		// In a first release, it may recover once the other services have started. See isFailing.
+	case current.Failed && p.view.IsColdStart(p.release):
+		// It may recover once the other services have started. See isFailing.
 		return api.StepBegun, phrase.Quote(current.Reason)
 	case current.Failed:
 		return api.StepFailed, phrase.Quote(current.Reason)

@@ -34,7 +34,7 @@ func Plan(
 		return dequeue(v, stack), nil
 	}
 	p := plan{
-		view: v, now: now, stack: st, release: r, wake: map[string]time.Time{},
+		view: v, now: now, release: r, wake: map[string]time.Time{},
 		out: &api.ReleaseChange{Stack: stack, Number: r.Number},
 		draft: &api.Release{
 			Steps: slices.Clone(r.Steps), Phase: api.PhaseForward, Spec: r.Spec, Pace: r.Pace, Origins: r.Origins,
@@ -77,7 +77,6 @@ const stepPending = ""
 type plan struct {
 	view    state.View
 	now     time.Time
-	stack   *api.Stack
 	release *api.Release // as it is stored
 	// draft has the steps with this call's decisions, so that a step can begin in the same call in which its
 	// predecessor is done. Of the other fields, it only has what the order of steps depends on.
@@ -89,7 +88,7 @@ type plan struct {
 // forward records which steps have ended, starts those that may start now, and ends the release, or rolls it back.
 func (p *plan) forward(changed []string) {
 	p.judgeSteps(changed)
-	// This only affects a stack's first release, in which a service that fails gets time to recover (see isFailing).
+	// This only affects a cold start, in which a service that fails gets time to recover (see isFailing).
 	p.failHopelessSteps()
 	// With "continue", the release waits for its pending steps, so the steps that can never begin have to fail. Under
 	// the other policies, no step begins after a failure anyway.

@@ -9,9 +9,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// In a stack's first release, a service may crash only because another service isn't up yet. For example, web exits
-// until db accepts connections, but doesn't declare that dependency. So its step stays begun while any other
-// step can still make progress. This file decides when none can.
+// In a cold start, such as a stack's first release, a service may crash only because another service isn't up yet. For
+// example, web exits until db accepts connections, but doesn't declare that dependency. So its step stays begun while
+// any other step can still make progress. This file decides when none can.
 
 // isFailing reports whether a step's service fails, but still has time to recover. judgeByStatus gives such a step a
 // reason, and clears it on recovery.

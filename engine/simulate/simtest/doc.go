@@ -178,7 +178,7 @@
 //	schedules: edits count from their release; daylight saving time:
 //	    job_schedule_edited job_schedule_daylight_saving
 //	service removed: tasks end before the resources that they use:
-//	    removal_order remove_stack mode_changes stop_and_start
+//	    removal_order remove_stack mode_changes stop_and_start start_by_a_release start_by_a_bad_release
 //	leader killed: counts, delays and deadlines continue:
 //	    leader_killed leader_killed_in_a_drain TestLeaderKilledAnywhere
 //	    TestLeaderKilledWhileMoving

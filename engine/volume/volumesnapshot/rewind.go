@@ -146,7 +146,7 @@ func rollsBackOnFailure(v state.View, release *api.Release) bool {
 	case api.OnFailureContinue, api.OnFailurePause:
 		return false
 	default:
-		return v.Stack(release.Stack).GetStableRelease() > 0 // otherwise there is nothing to go back to
+		return !v.IsColdStart(release) // otherwise there is nothing to go back to
 	}
 }
 

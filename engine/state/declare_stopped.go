@@ -1,0 +1,45 @@
+package state
+
+import "orch/engine/api"
+
+// A stopped stack has no tasks to replace, and no working tasks to return to. So a release that starts it is like a
+// first one: it creates the changed services again, waits for their jobs and tasks, and is never rolled back by itself.
+//
+// A release that leaves the stack stopped succeeds at once, so that its volumes can be restored. If a changed service
+// has jobs to run, it gets a first rollout without a step, which waits for the stack's start.
+
+// provesStarts is the command set since which a stopped stack's new versions get their jobs, and are judged.
+const provesStarts = 15
+
+// IsColdStart reports whether a release began while nothing in its stack was known to work. Its services may then fail
+// until others are up, and it has nothing to be rolled back to.
+func (v View) IsColdStart(r *api.Release) bool {
+	return r.StartsStack || v.Stack(r.Stack).GetStableRelease() == 0
+}
+
+// declareStopped creates a service again in a stack that stays stopped. old may be nil.
+func (w *writer) declareStopped(d declaredService, old *api.Service) {
+	waitsForJobs := hasRolloutJobs(d.spec) && w.needsFirstRollout(d.release, d.spec) && w.bringsOtherTasks(d, old)
+	if w.set >= provesStarts && waitsForJobs {
+		w.createService(d, old)
+		return
+	}
+	w.createStableService(d.release.Stack, d.releasedSpec(), old)
+}
+
+// bringsOtherTasks reports whether a service would need a rollout to reach the declared version. old may be nil.
+func (v View) bringsOtherTasks(d declaredService, old *api.Service) bool {
+	if d.spec.Mode == api.ModeJob {
+		return false
+	}
+	// A stack may be stopped in the middle of a rollout, when the service has the new version but its jobs haven't run.
+	return old == nil || old.Removed || old.Version != d.version || !v.Settled(old)
+}
+
+// hasOutlivedRelease reports whether a rollout is one that has waited for its stack's start.
+func (w *writer) hasOutlivedRelease(r *api.Rollout) bool {
+	if w.set < provesStarts || r.From != nil {
+		return false
+	}
+	return w.Release(w.Service(r.ServiceId).GetStack(), r.Release).GetOutcome() == api.OutcomeSucceeded
+}
