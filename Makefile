@@ -100,9 +100,9 @@ others := ./cmd/e2e/hosts ./cmd/internal/testhosts ./cmd/e2e/docker ./agent/runt
 # These compute on one goroutine or run orch as a program, so the race detector has nothing to find.
 raceless := ./cmd/internal/testhosts ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... \
 	./engine/spec/... ./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages ./internal/conventions
-# Those whose code or tests start a goroutine or have a mutex.
+# Those whose code or tests start a goroutine.
 concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
-	'^\s*go [a-zA-Z]|\.Go\b|sync\.(RW)?Mutex' ./agent ./cmd ./engine ./internal ./playbooks)))
+	'^\s*go [a-zA-Z]|\.Go\b' ./agent ./cmd ./engine ./internal ./playbooks)))
 # $(call except,A,B) lists the packages of A that aren't in B.
 except = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
 
