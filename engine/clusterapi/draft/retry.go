@@ -34,10 +34,15 @@ func (d *Draft) rerunWarnings(v state.View) (warnings []string) {
 // is a retry.
 func hasStuckRelease(v state.View, stack string) bool {
 	r := v.Release(stack, v.Stack(stack).GetRelease())
-	if o := r.GetOutcome(); o != "" {
-		return o != api.OutcomeSucceeded
+	if o := r.GetOutcome(); o != "" && o != api.OutcomeSucceeded {
+		return true
 	}
 	return slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
-		return state.Halted(v.Rollout(svc.RolloutId))
+		rollout := v.Rollout(svc.RolloutId)
+		if r.GetOutcome() == "" {
+			return state.Halted(rollout)
+		}
+		// The release has succeeded while its stack was stopped, and its jobs have failed at the start.
+		return rollout.GetOutcome() == api.OutcomeFailed && rollout.From == nil
 	})
 }

@@ -1,0 +1,37 @@
+package draft
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/state/phrase"
+)
+
+func TestAJobThatFailsAtTheStartIsRepeatedByTheSamePlaybook(t *testing.T) {
+	h := newHistory(t)
+	declare := func(keepStopped bool) (*Draft, error) {
+		task := func(image string) *api.TaskSpec { return &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image} }
+		stack := &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{
+			{Name: "migrate", Mode: api.ModeJob, Task: task("bad"), Job: &api.JobPolicy{OnDemand: true}},
+			{
+				Name: "web", Mode: api.ModeReplicated, Replicas: 1, Task: task("v1"),
+				Update: &api.RolloutPolicy{Before: []string{"migrate"}},
+			},
+		}}
+		release := &api.Release{Stack: "app", Spec: stack, CausePhrase: phrase.Run}
+		return h.b.complete(t.Context(), &Draft{Release: release, KeepStopped: keepStopped})
+	}
+	h.commit(declare(true))
+	require.False(t, hasStuckRelease(h.b.View(), "app"))
+
+	require.NoError(t, h.SetStack("app", api.StackStart))
+	require.NoError(t, h.Advance(time.Minute))
+	require.Empty(t, h.b.View().TasksOf("app/web"))
+	require.True(t, hasStuckRelease(h.b.View(), "app"))
+
+	h.commit(declare(false))
+	require.EqualValues(t, 2, h.b.View().Service("app/migrate").Run.Number)
+}
