@@ -21,6 +21,7 @@ func (s *service) wantedNumbers() []int {
 	if len(have) > want {
 		return s.scaleDown(have, want)
 	}
+	have = s.addSpareNumbers(have, want)
 	// fillGaps would lead to the same slots, but would list a million numbers after a typo in the count.
 	isGapless := len(have) == 0 || have[len(have)-1] == len(have)
 	if isGapless && len(ofSurge) == 0 {
