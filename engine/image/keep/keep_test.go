@@ -112,7 +112,8 @@ func TestKept(t *testing.T) {
 		{"a b c stop 25h", "a b c", "b c"},
 		{"a b remove", "a b", ""},
 		{"a b remove 25h", "", ""},
-		{"a b c d e f g h i j k l 25h", "c d e f g h i j k l", "k l"},
+		// When l began, b was still among the ten versions that had worked.
+		{"a b c d e f g h i j k l 25h", "b c d e f g h i j k l", "k l"},
 	} {
 		t.Run(tc.steps, func(t *testing.T) {
 			c := newCluster(t)

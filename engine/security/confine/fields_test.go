@@ -43,7 +43,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		// CheckLimits and the owners of host names; access.MayPropose; they name secrets of the stack.
 		elsewhere: "host redirect_from share_with take_over certificate key auth client_ca last_good_pair",
 		harmless: "path strip_path port tls plain hsts headers request_headers allow max_body timeout digests " +
-			"access_log compress sticky error_pages task_tls cors rate_limit prefix assets",
+			"access_log compress sticky error_pages task_tls cors rate_limit prefix assets had_no_tls",
 	},
 	"CertificatePair": {elsewhere: "certificate certificate_digest key key_digest"}, // every draft sets it anew
 	"ForwardAuth":     {examined: "service url", harmless: "port path copy_headers timeout"},
