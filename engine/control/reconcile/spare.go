@@ -56,6 +56,9 @@ func (s *service) keepsSpareTasks(r *api.Rollout) bool {
 	if r.Phase != api.PhaseForward || rollout.IsRevert(r) || r.Outcome == api.OutcomeFailed {
 		return false
 	}
+	if hasRunJobAfterUpdate(r) {
+		return false // such a job may remove what only the old version needs
+	}
 	replicas := int(state.Replicas(s.svc))
 	if int(spec.MaxReplicas(r.From)) <= replicas {
 		return false // the old version had no more replicas
@@ -72,6 +75,14 @@ func (s *service) keepsSpareTasks(r *api.Rollout) bool {
 	// A service that stops all its tasks first never runs two versions.
 	batch, _ := spec.BatchSize(r.Policy.GetParallelism(), replicas) // it was validated
 	return r.Policy.GetOrder() != api.OrderStopFirst || batch < replicas
+}
+
+// hasRunJobAfterUpdate reports whether a rollout has started a job since it gave slots the new version.
+func hasRunJobAfterUpdate(r *api.Rollout) bool {
+	updates := func(op *api.Op) bool { return op.Kind == api.OpReplace || op.Kind == api.OpAdopt }
+	runsJob := func(op *api.Op) bool { return op.Kind == api.OpRun }
+	first := slices.IndexFunc(r.Journal, updates)
+	return first >= 0 && slices.ContainsFunc(r.Journal[first:], runsJob)
 }
 
 // addSpareNumbers adds the numbers of slots with spare tasks until there are want, so that a rollback starts no task.
