@@ -54,7 +54,7 @@ func (w *writer) putService(d declaredService, stackWasStopped bool) (action str
 	case stackWasStopped && !d.release.StartsStack:
 		w.declareStopped(d, old)
 		return noStep // no task starts, so the release has nothing to wait for
-	case d.release.StartsStack && w.bringsOtherTasks(d, old):
+	case stackWasStopped && w.bringsOtherTasks(d, old):
 		w.createService(d, old) // [start_by_a_release]
 		return api.ActionCreate
 	case old == nil || old.Removed || old.Spec.GetMode() != d.spec.Mode:

@@ -17,6 +17,25 @@ func (v View) IsColdStart(r *api.Release) bool {
 	return r.StartsStack || v.Stack(r.Stack).GetStableRelease() == 0
 }
 
+// ComingVersion returns the version of a slot's next task. A slot has none while it waits for the jobs of a first
+// rollout, but its volumes are in use all the same.
+func (v View) ComingVersion(slot *api.Slot) string {
+	if slot.Version == noVersion && v.Cluster().GetVersion() >= provesStarts {
+		return v.Service(slot.ServiceId).GetVersion()
+	}
+	return slot.Version
+}
+
+// startsStack reports whether a release that begins now starts its stack, or takes over from one that was doing so.
+// st is the stack's row with the release.
+func (w *writer) startsStack(r *api.Release, st *api.Stack, wasStopped bool) bool {
+	if w.set < provesStarts || st.Stopped {
+		return false
+	}
+	previous := w.Release(r.Stack, r.Number-1)
+	return wasStopped || (previous.GetStartsStack() && previous.Outcome == api.OutcomeSuperseded)
+}
+
 // declareStopped creates a service again in a stack that stays stopped. old may be nil.
 func (w *writer) declareStopped(d declaredService, old *api.Service) {
 	waitsForJobs := hasRolloutJobs(d.spec) && w.needsFirstRollout(d.release, d.spec) && w.bringsOtherTasks(d, old)

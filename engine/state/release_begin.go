@@ -79,7 +79,7 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, options beginOption
 		st.Stopped = false
 	}
 	st.Removed = false
-	r.StartsStack = w.set >= provesStarts && wasStopped && !st.Stopped
+	r.StartsStack = w.startsStack(r, st, wasStopped)
 	if TakesDataBack(r) {
 		st.StableRelease = r.Number // the code of no other release fits the data
 	}

@@ -64,7 +64,9 @@ func isProvenBy(r *api.Release, svc *api.Service, rollout *api.Rollout) bool {
 		step := Step(r, svc.Name)
 		// A service gets a spec with new files at once, so it has that spec even if its tasks never reloaded them.
 		isReloadUnfinished := step.GetAction() == api.ActionReload && step.State != api.StepDone
-		if step.GetState() == api.StepFailed || isReloadUnfinished {
+		// So does one that is created again in a stopped stack, even if its tasks never start.
+		isStartUnfinished := r.StartsStack && step.GetAction() == api.ActionCreate && step.State != api.StepDone
+		if step.GetState() == api.StepFailed || isReloadUnfinished || isStartUnfinished {
 			return false
 		}
 	}

@@ -42,7 +42,10 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 		svc.Removed, svc.UpdatedAt = false, w.now
 		w.put(serviceTable, svc)
 	case isUnproven(old): // the service is new, so there is nothing to return to
-		if !old.Removed {
+		// A release that leaves its stack stopped may succeed before a service has proved itself. That one stays.
+		stable := w.Release(r.Stack, w.Stack(r.Stack).GetStableRelease())
+		staysDeclared := w.set >= provesStarts && spec.Find(stable.GetSpec().GetServices(), old.Name) != nil
+		if !old.Removed && !staysDeclared {
 			w.removeService(old)
 		}
 	case old.StableSpec.GetMode() != old.Spec.GetMode(): // a change of the mode creates the service again

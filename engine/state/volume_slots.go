@@ -48,7 +48,7 @@ func (v View) heldVolumes(node string, mounts func(*api.TaskSpec) []*api.Mount) 
 			if !isOnNode || slot.Removed {
 				continue
 			}
-			for _, m := range mounts(v.Version(svc.Id, slot.Version).GetTask()) {
+			for _, m := range mounts(v.Version(svc.Id, v.ComingVersion(slot)).GetTask()) {
 				all = append(all, SlotVolume{SlotNames(v, slot).Fill(m.Source), slot.Id})
 			}
 		}

@@ -37,7 +37,7 @@ func (v View) usesVolume(slot *api.Slot, row *api.Volume) bool {
 	mounts := func(version string) bool { return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), isRow) }
 
 	isWanted := !slot.Removed || v.IsSlotAsleep(slot)
-	if isWanted && !v.Service(slot.ServiceId).GetRemoved() && mounts(slot.Version) {
+	if isWanted && !v.Service(slot.ServiceId).GetRemoved() && mounts(v.ComingVersion(slot)) {
 		return true
 	}
 	return slices.ContainsFunc(v.TasksIn(slot.Id), func(t *api.Task) bool {

@@ -200,7 +200,7 @@ func apartFrom(v state.View, row *api.Volume) *api.Volume {
 	}
 	for _, id := range v.VolumeUsers(row) {
 		slot := v.Slot(id)
-		for _, d := range v.DataOf(slot.ServiceId, slot.Version) {
+		for _, d := range v.DataOf(slot.ServiceId, v.ComingVersion(slot)) {
 			other := api.VolumeID(row.Stack(), d.NameFor(state.SlotNames(v, slot)))
 			if other == row.Id || v.CopyOn(other, row.NodeId) != nil {
 				continue

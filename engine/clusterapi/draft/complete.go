@@ -243,6 +243,7 @@ func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	}
 	d.Changes = d.volumeNames.Changes(old, d.Release.Spec)
 	d.warnOfAbsentNodes(v)
+	d.warnOfSkippedStrategies(v)
 	if !d.isRollback { // a rollback may yet be told to take the data back, so SetPace does this for it
 		d.warnOfRuns(v)
 	}

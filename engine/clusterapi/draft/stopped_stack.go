@@ -2,7 +2,10 @@ package draft
 
 import (
 	"fmt"
+	"slices"
 
+	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/state"
 )
 
@@ -19,4 +22,23 @@ func checkNoStart(v state.View, stack string) error {
 			"`orch stack stop %[1]s` first", stack))
 	}
 	return nil
+}
+
+// warnOfSkippedStrategies names the services of a stopped stack whose strategies might have run jobs. It needs
+// Draft.Changes.
+func (d *Draft) warnOfSkippedStrategies(v state.View) {
+	st := v.Stack(d.Release.Stack)
+	isOnDemand := func(s *api.ServiceSpec) bool { return s.Job.GetOnDemand() }
+	if !st.GetStopped() || st.Removed || !slices.ContainsFunc(d.Release.Spec.Services, isOnDemand) {
+		return
+	}
+	for _, c := range d.Changes {
+		if c.Kind != api.KindService || c.Effect != api.EffectRollout {
+			continue
+		}
+		if !rollout.OnlyReplacesSlots(serviceIn(d.Release, c.Name).GetUpdate()) {
+			d.warnf("Stack %s is stopped, so service %s starts without its strategy, and without the jobs that only "+
+				"the strategy runs.", st.Name, c.Name)
+		}
+	}
 }

@@ -35,3 +35,26 @@ func TestAJobThatFailsAtTheStartIsRepeatedByTheSamePlaybook(t *testing.T) {
 	h.commit(declare(false))
 	require.EqualValues(t, 2, h.b.View().Service("app/migrate").Run.Number)
 }
+
+func TestAStoppedStackNamesTheStrategiesThatItSkips(t *testing.T) {
+	h := newHistory(t)
+	declare := func(image, strategy string) (*Draft, error) {
+		task := func() *api.TaskSpec { return &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image} }
+		stack := &api.StackSpec{Name: "app", Services: []*api.ServiceSpec{
+			{Name: "expand", Mode: api.ModeJob, Task: task(), Job: &api.JobPolicy{OnDemand: true}},
+			{Name: "web", Mode: api.ModeReplicated, Replicas: 1, Task: task(), Update: &api.RolloutPolicy{}},
+		}}
+		stack.Services[1].Update.Strategy = strategy
+		return h.b.complete(t.Context(), &Draft{Release: &api.Release{Stack: "app", Spec: stack}})
+	}
+	h.commit(declare("v1", ""))
+	require.NoError(t, h.SetStack("app", api.StackStop))
+
+	d, err := declare("v2", "")
+	require.NoError(t, err)
+	require.Empty(t, d.Warnings)
+	d, err = declare("v2", "@orch//database.star:expand_contract")
+	require.NoError(t, err)
+	require.Len(t, d.Warnings, 1)
+	require.Contains(t, d.Warnings[0], "service web starts without its strategy")
+}

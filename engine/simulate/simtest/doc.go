@@ -179,6 +179,7 @@
 //	    job_schedule_edited job_schedule_daylight_saving
 //	service removed: tasks end before the resources that they use:
 //	    removal_order remove_stack mode_changes stop_and_start start_by_a_release start_by_a_bad_release
+//	    start_fails start_after_no_start
 //	leader killed: counts, delays and deadlines continue:
 //	    leader_killed leader_killed_in_a_drain TestLeaderKilledAnywhere
 //	    TestLeaderKilledWhileMoving

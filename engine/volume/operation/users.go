@@ -100,7 +100,7 @@ func sampleTasks(v state.View, svc *api.Service, node string) (tasks []*api.Task
 		if svc.Spec.Mode == api.ModeGlobal && state.SlotNode(slot) != lastKnownName(v, node) {
 			continue // it is the slot of another node
 		}
-		tasks = append(tasks, sample(slot.Id, slot.Version))
+		tasks = append(tasks, sample(slot.Id, v.ComingVersion(slot)))
 	}
 	return tasks
 }
