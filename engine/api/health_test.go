@@ -1,8 +1,10 @@
-package api
+package api_test
 
 import (
 	"strings"
 	"testing"
+
+	"orch/engine/api"
 )
 
 func TestCheckCommand(t *testing.T) {
@@ -13,7 +15,7 @@ func TestCheckCommand(t *testing.T) {
 		"sh -c":                       {"sh", "-c"},
 		strings.Repeat("é", 60) + "…": {strings.Repeat("é", 61)},
 	} {
-		if got := CheckCommand(&HealthCheck{Type: HealthCmd, Command: command}); got != want {
+		if got := api.CheckCommand(&api.HealthCheck{Type: api.HealthCmd, Command: command}); got != want {
 			t.Errorf("%q: %q, want %q", command, got, want)
 		}
 	}

@@ -1,8 +1,10 @@
-package api
+package api_test
 
 import (
 	"strings"
 	"testing"
+
+	"orch/engine/api"
 )
 
 func TestParseHost(t *testing.T) {
@@ -11,7 +13,7 @@ func TestParseHost(t *testing.T) {
 		"0.0.0.0": "error: other hosts can't", "10.0.0.21:4747": "error: a node's ports", "": `error: "" is neither`,
 		"10.0.0.256": `error: "10.0.0.256" is neither`, "10.0.0.21/24": `error: "10.0.0.21/24" is neither`,
 	} {
-		got, err := ParseHost(text)
+		got, err := api.ParseHost(text)
 		if err != nil {
 			got = "error: " + err.Error()
 		}
@@ -27,7 +29,7 @@ func TestParsePublicAddress(t *testing.T) {
 		"[2001:db8::1]": "2001:db8::1", "fe80::1%a b": "error", strings.Repeat("a", 254): "error",
 		"a b": "error", "203.0.113.5:4747": "error", "": "error",
 	} {
-		a, err := ParsePublicAddress(text)
+		a, err := api.ParsePublicAddress(text)
 		got := a.Text()
 		if err != nil {
 			got = "error"
@@ -39,13 +41,15 @@ func TestParsePublicAddress(t *testing.T) {
 }
 
 func TestOperatorPeers(t *testing.T) {
-	node := func(name, role, own, public string) *Node {
-		return &Node{Id: name, Name: name, Role: role, EngineAddress: own, PublicAddress: &PublicAddress{Host: public}}
+	node := func(name, role, own, public string) *api.Node {
+		return &api.Node{
+			Id: name, Name: name, Role: role, EngineAddress: own, PublicAddress: &api.PublicAddress{Host: public},
+		}
 	}
 	var got []string
-	for _, p := range OperatorPeers([]*Node{
-		node("d", RoleEngine, "10.0.0.4:1", "10.0.0.4"), node("c", RoleAgent, "10.0.0.3:1", "203.0.113.3"),
-		node("b", RoleEngine, "10.0.0.2:1", ""), node("a", RoleEngine, "10.0.0.1:7", "2001:db8::1"),
+	for _, p := range api.OperatorPeers([]*api.Node{
+		node("d", api.RoleEngine, "10.0.0.4:1", "10.0.0.4"), node("c", api.RoleAgent, "10.0.0.3:1", "203.0.113.3"),
+		node("b", api.RoleEngine, "10.0.0.2:1", ""), node("a", api.RoleEngine, "10.0.0.1:7", "2001:db8::1"),
 	}) {
 		got = append(got, p.Name+"="+p.Address)
 	}

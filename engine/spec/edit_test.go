@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
+	"orch/internal/testproto"
 )
 
 // named gives the elements of lists a name, unless they have one: others are matched by their position.
@@ -45,8 +45,8 @@ func named(m protoreflect.Message) {
 func TestEditIsTheInverseOfDiff(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := &api.ServiceSpec{}, &api.ServiceSpec{}
-		simtest.Random(t, a, 3)
-		simtest.Random(t, b, 3)
+		testproto.Random(t, a, 3)
+		testproto.Random(t, b, 3)
 		named(a.ProtoReflect())
 		named(b.ProtoReflect())
 		changes := spec.Diff(a, b)

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
+	"orch/internal/testproto"
 )
 
 func TestConstraints(t *testing.T) {
@@ -266,7 +266,7 @@ func TestOrderOfSetsDoesNotMatter(t *testing.T) {
 func TestDiffAndHashAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := &api.ServiceSpec{}
-		simtest.Random(t, a, 3)
+		testproto.Random(t, a, 3)
 		b := proto.CloneOf(a)
 		if d := spec.Diff(a, b); len(d) > 0 {
 			t.Fatalf("differs from itself: %v", d)
@@ -277,7 +277,7 @@ func TestDiffAndHashAgree(t *testing.T) {
 		fields := b.ProtoReflect().Descriptor().Fields()
 		f := fields.Get(rapid.IntRange(0, fields.Len()-1).Draw(t, "field"))
 		other := &api.ServiceSpec{}
-		simtest.Random(t, other, 3)
+		testproto.Random(t, other, 3)
 		if other.ProtoReflect().Has(f) {
 			b.ProtoReflect().Set(f, other.ProtoReflect().Get(f))
 		} else {

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/simulate/simtest"
 	"orch/engine/state"
+	"orch/internal/testproto"
 )
 
 // entry is an encoded command: each engine decodes a copy of its own, which Apply then keeps parts of.
@@ -115,7 +115,7 @@ func oneOf[T any](d drawer, all ...T) (zero T) {
 }
 
 func random[M proto.Message](d drawer, m M, depth int) M {
-	simtest.Random(d.T, m, depth)
+	testproto.Random(d.T, m, depth)
 	return m
 }
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/simulate/simtest"
 	"orch/engine/state"
+	"orch/internal/testproto"
 )
 
 func parse[M proto.Message](t testing.TB, m M, text string) M {
@@ -93,20 +93,20 @@ func TestSets(t *testing.T) {
 
 // Agents don't ask which set a cluster is at. Whatever they report must be committed during an upgrade, too.
 func TestUpgradesKeepGoing(t *testing.T) {
-	reports := simtest.Full(&api.Reports{})
+	reports := testproto.Full(&api.Reports{})
 	for _, r := range reports.Reports {
 		for _, s := range r.Statuses {
 			s.ImageHealth.HttpHeaders, s.ImageHealth.HttpStatuses = nil, "" // the check of an image is a command
 			s.Roles = nil                                                   // only once the cluster knows roles
 		}
 	}
-	node := simtest.Full(&api.SetNode{})
+	node := testproto.Full(&api.SetNode{})
 	node.DrainStops, node.PublicAddress = false, nil // only an operator sets them
 	for want, c := range map[uint32]*api.Command{
 		1: {Kind: &api.Command_Reports{Reports: reports}},
 		3: {Kind: &api.Command_SetNode{SetNode: node}},
 	} {
-		c.Audit = simtest.Full(&api.AuditEntry{})
+		c.Audit = testproto.Full(&api.AuditEntry{})
 		if got := state.RequiredSet(state.ForSet(c, want)); got != want {
 			t.Errorf("%T with all fields belongs to set %d, want %d: a new field lacks the option any_engine",
 				c.Kind, got, want)

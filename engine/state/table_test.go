@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"orch/engine/api"
-	"orch/engine/simulate/simtest"
 	"orch/engine/state"
+	"orch/internal/testproto"
 )
 
 // snapshotOf returns a snapshot of encoded records, without the help of WriteRaftSnapshot.
@@ -46,7 +46,7 @@ func TestEveryTableIsRestored(t *testing.T) {
 	var records [][]byte
 	for _, f := range fields {
 		r := &api.Record{}
-		simtest.Full(r.ProtoReflect().Mutable(f).Message().Interface())
+		testproto.Full(r.ProtoReflect().Mutable(f).Message().Interface())
 		records = append(records, encode(t, r))
 		if err := state.New().Restore(bytes.NewReader(snapshotOf(t, 1, encode(t, r)))); err != nil {
 			t.Errorf("Record.%s: %v", f.Name(), err)

@@ -1,4 +1,4 @@
-package verdict
+package verdict_test
 
 import (
 	"cmp"
@@ -10,24 +10,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/verdict"
 	"orch/internal/span"
 )
 
 func TestEveryVerdictHasAnEntry(t *testing.T) {
-	for _, health := range Healths {
-		for _, change := range Changes {
-			entry := Verdict{&api.HealthVerdict{State: health}, &api.ChangeVerdict{State: change}}.Entry()
-			require.Contains(t, Table, entry, "%s, %s", health, change)
+	for _, health := range verdict.Healths {
+		for _, change := range verdict.Changes {
+			entry := verdict.Verdict{&api.HealthVerdict{State: health}, &api.ChangeVerdict{State: change}}.Entry()
+			require.Contains(t, verdict.Table, entry, "%s, %s", health, change)
 			isFine := health == api.HealthOK && change == api.ChangeNone
-			require.Equal(t, isFine, entry.Tone == Good, "%s, %s", health, change)
+			require.Equal(t, isFine, entry.Tone == verdict.Good, "%s, %s", health, change)
 		}
 	}
 }
 
 func TestTheReferenceHasTheTable(t *testing.T) {
-	colors := map[Tone]string{Good: "green", Busy: "blue", Warn: "amber", Bad: "red", Idle: "gray"}
+	colors := map[verdict.Tone]string{
+		verdict.Good: "green", verdict.Busy: "blue", verdict.Warn: "amber", verdict.Bad: "red", verdict.Idle: "gray",
+	}
 	var rows strings.Builder
-	for _, e := range Table {
+	for _, e := range verdict.Table {
 		health, change := cmp.Or(inBackticks(e.Health), "any"), cmp.Or(inBackticks(e.Change), "any")
 		causes := ""
 		if e.Causes != nil {
@@ -55,11 +58,11 @@ func inBackticks(text string) string {
 	return "`" + text + "`"
 }
 
-func doctorCell(e Entry) string {
+func doctorCell(e verdict.Entry) string {
 	switch {
-	case e.Tone == Good:
+	case e.Tone == verdict.Good:
 		return "nothing"
-	case e.NoteFor == Forever:
+	case e.NoteFor == verdict.Forever:
 		return "note"
 	case e.NoteFor == 0:
 		return "problem"

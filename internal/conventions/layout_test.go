@@ -43,6 +43,7 @@ var may = map[string][]string{
 	"internal/span":         {},
 	"internal/spelling":     {},
 	"internal/testneed":     {},
+	"internal/testproto":    {},
 	"internal/testseed":     {},
 	"internal/textfile":     {},
 	"internal/thread":       {},
@@ -489,7 +490,7 @@ var banned = []struct {
 		"Starlark never runs where state is changed",
 	},
 	{"github.com/johannesboyne/gofakes3", []string{"internal/restic/restictest"}, "it is for tests"},
-	{"pgregory.net/rapid", []string{"engine/simulate/simtest"}, "it is for tests"},
+	{"pgregory.net/rapid", []string{"engine/simulate/simtest", "internal/testproto"}, "it is for tests"},
 	{"text/tabwriter", []string{
 		"cmd/internal/term", "cmd/bench", "cmd/bench/network", "cmd/bench/cluster", "cmd/bench/scale"},
 		"term.Columns keeps tabs and escapes of tasks out of tables"},
@@ -708,7 +709,7 @@ func arrows(t *testing.T, f file) {
 			continue
 		}
 		if to == "engine/simulate/simtest" || to == "agent/runtime/runtimetest" || to == "engine/certs/acme/testca" ||
-			to == "engine/control/loop/looptest" || to == "internal/testseed" ||
+			to == "engine/control/loop/looptest" || to == "internal/testseed" || to == "internal/testproto" ||
 			to == "engine/security/login/testprovider" || to == "agent/history/historytest" || to == "cmd/e2e" {
 			t.Errorf("%s imports %s, which is for tests", f.name, to)
 		}

@@ -1,4 +1,4 @@
-package simtest
+package testproto
 
 import (
 	"google.golang.org/protobuf/proto"
@@ -6,9 +6,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Words are the values that Random gives to strings: names and ids that exist in a small world, and
+// words are the values that Random gives to strings: names and ids that exist in a small world, and
 // some that don't.
-var Words = []string{
+var words = []string{
 	"", "a", "b", "app", "web", "db", "app/web", "app/db", "app/web.1", "app/web.2", "app/web.1#1", "app/web.1#2",
 	"app/db.1#1", "app/web~1", "v1", "v2", "agent", "engine", "admin", "running", "up", "down", "drain", "stop",
 	"start", "remove", "pause", "resume", "abort", "replicated", "global", "job", "succeeded", "rollback",
@@ -56,7 +56,7 @@ func fill(t *rapid.T, m protoreflect.Message, depth int) {
 
 func scalar(t *rapid.T, f protoreflect.FieldDescriptor) protoreflect.Value {
 	if f.Kind() == protoreflect.StringKind {
-		return scalarOf(f, 0, rapid.SampledFrom(Words).Draw(t, "word"))
+		return scalarOf(f, 0, rapid.SampledFrom(words).Draw(t, "word"))
 	}
 	return scalarOf(f, rapid.IntRange(0, 9).Draw(t, "number"), "")
 }

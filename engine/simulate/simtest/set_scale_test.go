@@ -1,4 +1,4 @@
-package state_test
+package simtest_test
 
 import (
 	"cmp"

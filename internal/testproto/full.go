@@ -1,4 +1,6 @@
-package simtest
+// Package testproto fills messages with values. It is only for tests, and imports nothing of orch: Go compiles every
+// package between a tested one and its test's imports a second time.
+package testproto
 
 import (
 	"slices"
