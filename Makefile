@@ -92,21 +92,22 @@ lint:
 # list: cmd, and the packages whose tests spend their time in real programs, sockets or disks. The longest come first.
 programs := ./cmd/e2e/cluster ./cmd/e2e/cli ./cmd/e2e/together ./cmd/e2e/compat ./engine/store ./agent/dataplane/... \
 	./agent/runtime/... ./engine/backup/cluster ./playbooks/eval ./cmd/... ./engine ./agent/volume/... \
-	./agent/backup/... ./agent/logs/... ./engine/api/repository ./playbooks/packages/...
+	./agent/backup/... ./agent/logs/... ./engine/api/repository ./playbooks/packages/... ./internal/conventions
 # These run when a change calls for them (`make test-changed`), and before a release.
 others := ./cmd/e2e/hosts ./cmd/internal/testhosts ./cmd/e2e/docker ./agent/runtime/docker ./cmd/internal/build \
 	./cmd/e2e/backup ./agent/backup ./internal/restic ./cmd/e2e/library ./cmd/e2e/browser ./cmd/e2e/install \
 	./cmd/e2e/arm64 ./cmd/demo
-# These compute on one goroutine or run orch as a program, so the race detector has nothing to find.
-raceless := ./cmd/internal/testhosts ./cmd/demo ./cmd/e2e/... ./cmd/orch ./builtins/... ./engine/simulate/... \
-	./engine/spec/... ./engine/control/reconcile ./playbooks/compose/... ./playbooks/packages ./internal/conventions
+# The race detector skips these. They compute on one goroutine, run orch as a program, or aren't part of it.
+raceless := ./cmd/internal/testhosts/... ./cmd/demo/... ./cmd/bench/... ./cmd/search ./cmd/e2e/... ./cmd/orch \
+	./builtins/... ./engine/simulate/... ./engine/spec/... ./engine/control/reconcile ./playbooks/compose/... \
+	./playbooks/packages ./internal/conventions
 # Those whose code or tests start a goroutine.
 concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
 	'^\s*go [a-zA-Z]|\.Go\b' ./agent ./cmd ./engine ./internal ./playbooks)))
 # $(call except,A,B) lists the packages of A that aren't in B.
-except = $(filter-out $(shell go list $(2)),$(shell go list $(1)))
+except = $(filter-out $(shell go list -find $(2)),$(shell go list -find $(1)))
 
-longest := ./engine/simulate/simtest ./internal/conventions ./internal/sizelimit ./playbooks/...
+longest := ./engine/simulate/simtest ./internal/sizelimit ./playbooks/...
 
 # The arguments of `go test` for each part that has a name. Any other PART is a list of packages.
 part.default = -p 6 ./cmd/e2e/readme $(call except,$(longest) ./...,$(programs) $(others))
