@@ -51,8 +51,11 @@ func (v View) bringsOtherTasks(d declaredService, old *api.Service) bool {
 	if d.spec.Mode == api.ModeJob {
 		return false
 	}
+	if old == nil || old.Removed {
+		return true
+	}
 	// A stack may be stopped in the middle of a rollout, when the service has the new version but its jobs haven't run.
-	return old == nil || old.Removed || old.Version != d.version || !v.Settled(old)
+	return old.Version != d.version || !v.Settled(old)
 }
 
 // hasOutlivedRelease reports whether a rollout is one that has waited for its stack's start.

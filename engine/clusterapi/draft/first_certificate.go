@@ -62,10 +62,11 @@ func mayStayPlain(running []*api.RouteSpec, r *api.RouteSpec) bool {
 		return false
 	}
 	return slices.ContainsFunc(running, func(o *api.RouteSpec) bool {
+		isSameRoute := o.Host == r.Host && o.Path == r.Path
 		isPlain := o.Tls == api.TLSOff || o.HadNoTls
 		// Visitors must not be asked for a password over HTTP because a login was added together with TLS.
 		getsLogin := hasLogin(r) && !hasLogin(o)
-		return o.Host == r.Host && o.Path == r.Path && isPlain && !getsLogin
+		return isSameRoute && isPlain && !getsLogin
 	})
 }
 

@@ -119,7 +119,8 @@ func (s *service) countTasks(slot string) taskCount {
 		if !state.Live(t) {
 			continue
 		}
-		if s.isUncommittedStandby(t) || s.isUnreachable(t) || state.IsLingering(t) || s.isSpare[t.Id] {
+		yieldsRoom := state.IsLingering(t) || s.isSpare[t.Id]
+		if yieldsRoom || s.isUncommittedStandby(t) || s.isUnreachable(t) {
 			continue
 		}
 		count.live++
