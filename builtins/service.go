@@ -96,9 +96,9 @@ var taskParams = []Param{
 	{Name: "log", Kind: logKind, Default: "None",
 		Doc: `Log driver and its options: {"driver": "json-file", "options": {"max-size": "10m"}}.`},
 	{Name: "pull", Kind: choice("missing", "always", "never"), Default: `"missing"`,
-		Doc: "When to pull the image. By default, a stack keeps the image that the tag pointed to when the stack " +
-			"first used it. always resolves the tag again for each release and restart. It doesn't apply to " +
-			"an image from build()."},
+		Doc: "When to pull the image. By default, a deployment runs what the tag points to, unless a service with " +
+			"that tag holds data or the registry is down. always resolves the tag for each deployment and restart, " +
+			"and fails without the registry. It doesn't apply to an image from build()."},
 }
 
 var serviceFunc = &Func{
@@ -133,7 +133,8 @@ var serviceFunc = &Func{
 			Doc: "While no task is ready, let the service's name and published ports lead to the tasks that run. Use " +
 				"it for peers whose health checks need each other. Routes only ever lead to ready tasks."},
 		{Name: "liveness", Kind: kindOf("health"), Default: "None",
-			Doc: "Liveness check: a task that fails it is replaced."},
+			Doc: "Liveness check: a task that fails it is replaced. Without one, a task without data is replaced " +
+				"once it has failed its health check for a minute."},
 		{Name: "roles", Kind: rolesKind, Default: "{}",
 			Doc: "Roles that tasks may have, by name: role() or a check. ROLE.SERVICE resolves to a virtual address " +
 				"of the tasks that have the role."},
@@ -157,7 +158,8 @@ var serviceFunc = &Func{
 			Doc: "How long to wait for in-flight connections and requests after a task is taken out of rotation, " +
 				"before sending the stop signal. If there are none, the signal is sent immediately. Uploads, " +
 				"streams and WebSockets that last longer are cut, which the event task.cut reports. Unless you " +
-				"set it or scale to 0, a task without local data that is only scaled away gets up to 1h."},
+				"set it or scale to 0, a task without local data that is only scaled away or rebalanced gets up " +
+				"to 1h."},
 	}, taskParams...),
 	Elsewhere: elsewhere,
 	Example: `web = service(

@@ -34,7 +34,7 @@ func (d Doctor) Finds(causes ...string) {
 }
 
 // Healed waits until the doctor exits with code 0. Replicas may share one node if the others came back too late, and
-// only an operator spreads them again, so it follows the advice to rebalance.
+// orch takes minutes to spread them by itself, so it follows the advice to rebalance.
 func (d Doctor) Healed() {
 	d.T.Helper()
 	d.await("find the cluster healed", func(out string, err error) bool {

@@ -1217,8 +1217,9 @@ func (x *Node) GetLastRuntimeOutage() *Outage {
 type Outage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BeganAt       *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
-	Planned       bool                   `protobuf:"varint,2,opt,name=planned,proto3" json:"planned,omitempty"`   // an operator had prepared the node for it
-	Repeated      bool                   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"` // it began soon after another one that wasn't planned
+	Planned       bool                   `protobuf:"varint,2,opt,name=planned,proto3" json:"planned,omitempty"`               // an operator had prepared the node for it
+	Repeated      bool                   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`             // it began soon after another one that wasn't planned
+	EndedAt       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"` // only of a runtime; unset: it lasts, or is unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1272,6 +1273,13 @@ func (x *Outage) GetRepeated() bool {
 		return x.Repeated
 	}
 	return false
+}
+
+func (x *Outage) GetEndedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndedAt
+	}
+	return nil
 }
 
 // PublicAddress is where operators and clients reach a node, if other nodes reach it at another address.
@@ -2104,7 +2112,9 @@ type Stack struct {
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // when it is removed, unless a release comes first
 	Expired   bool                   `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`                     // it is being removed because that time has come
 	// The newest images, with their digests, of the releases that are no longer kept. A refresh must not repeat them.
-	PastImages    []string `protobuf:"bytes,10,rep,name=past_images,json=pastImages,proto3" json:"past_images,omitempty"`
+	PastImages []string `protobuf:"bytes,10,rep,name=past_images,json=pastImages,proto3" json:"past_images,omitempty"`
+	// Its tasks that stay unready are replaced, and its replicas that are all on one node are spread.
+	SelfHealing   bool `protobuf:"varint,11,opt,name=self_healing,json=selfHealing,proto3" json:"self_healing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2207,6 +2217,13 @@ func (x *Stack) GetPastImages() []string {
 		return x.PastImages
 	}
 	return nil
+}
+
+func (x *Stack) GetSelfHealing() bool {
+	if x != nil {
+		return x.SelfHealing
+	}
+	return false
 }
 
 // Release is one numbered, immutable evaluation of a stack.
@@ -7275,11 +7292,12 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x13last_runtime_outage\x18\x16 \x01(\v2\x0f.orch.v1.OutageB\x04\x88\xb5\x18\x0eR\x11lastRuntimeOutage\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc4\x01\n" +
 	"\x06Outage\x12;\n" +
 	"\bbegan_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0eR\abeganAt\x12\x1e\n" +
 	"\aplanned\x18\x02 \x01(\bB\x04\x88\xb5\x18\x0eR\aplanned\x12 \n" +
-	"\brepeated\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\brepeated\"I\n" +
+	"\brepeated\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0eR\brepeated\x12;\n" +
+	"\bended_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0fR\aendedAt\"I\n" +
 	"\rPublicAddress\x12\x18\n" +
 	"\x04host\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04host\x12\x1e\n" +
 	"\aguessed\x18\x02 \x01(\bB\x04\x88\xb5\x18\rR\aguessed\"\xfb\x06\n" +
@@ -7371,7 +7389,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05Guest\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x1c\n" +
 	"\tcontainer\x18\x02 \x01(\tR\tcontainer\x12%\n" +
-	"\x0edocker_network\x18\x03 \x01(\tR\rdockerNetwork\"\xd5\x03\n" +
+	"\x0edocker_network\x18\x03 \x01(\tR\rdockerNetwork\"\xfe\x03\n" +
 	"\x05Stack\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -7387,7 +7405,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x12%\n" +
 	"\vpast_images\x18\n" +
 	" \x03(\tB\x04\x88\xb5\x18\x0eR\n" +
-	"pastImages\x1a<\n" +
+	"pastImages\x12'\n" +
+	"\fself_healing\x18\v \x01(\bB\x04\x88\xb5\x18\x0fR\vselfHealing\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x87\b\n" +
@@ -8151,159 +8170,160 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	13,  // 29: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
 	13,  // 30: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
 	76,  // 31: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
-	19,  // 32: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	76,  // 33: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
-	16,  // 34: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	79,  // 35: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
-	80,  // 36: orch.v1.NodeFacts.shortages:type_name -> orch.v1.Shortage
-	81,  // 37: orch.v1.NodeFacts.limits:type_name -> orch.v1.Limit
-	17,  // 38: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	82,  // 39: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	76,  // 40: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
-	20,  // 41: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	76,  // 42: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	64,  // 43: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	76,  // 44: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	83,  // 45: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	76,  // 46: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 47: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	26,  // 48: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	65,  // 49: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	38,  // 50: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	38,  // 51: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	25,  // 52: orch.v1.Release.source:type_name -> orch.v1.Source
-	24,  // 53: orch.v1.Release.regressions:type_name -> orch.v1.Regression
-	23,  // 54: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
-	84,  // 55: orch.v1.Release.refresh:type_name -> orch.v1.Refresh
-	76,  // 56: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
-	66,  // 57: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	38,  // 58: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	85,  // 59: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	85,  // 60: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	76,  // 61: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 62: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	32,  // 63: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	67,  // 64: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	32,  // 65: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	32,  // 66: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	31,  // 67: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	76,  // 68: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	29,  // 69: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	68,  // 70: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	28,  // 71: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	24,  // 72: orch.v1.Service.failing:type_name -> orch.v1.Regression
-	69,  // 73: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	30,  // 74: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	76,  // 75: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	38,  // 76: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	86,  // 77: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	76,  // 78: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	76,  // 79: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	76,  // 80: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 81: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	76,  // 82: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	38,  // 83: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	87,  // 84: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 85: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	39,  // 86: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	40,  // 87: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	76,  // 88: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 89: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	76,  // 90: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	70,  // 91: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	76,  // 92: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	37,  // 93: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	38,  // 94: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	38,  // 95: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	38,  // 96: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	38,  // 97: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	71,  // 98: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	76,  // 99: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	36,  // 100: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	72,  // 101: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	73,  // 102: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	76,  // 103: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	38,  // 104: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	76,  // 105: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	76,  // 106: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	38,  // 107: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 108: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	76,  // 109: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	76,  // 110: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	76,  // 111: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	76,  // 112: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	76,  // 113: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	42,  // 114: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	88,  // 115: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	76,  // 116: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	38,  // 117: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	76,  // 118: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	41,  // 119: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	76,  // 120: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
-	76,  // 121: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
-	2,   // 122: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 123: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	76,  // 124: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	40,  // 125: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	89,  // 126: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	76,  // 127: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 128: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	45,  // 129: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	76,  // 130: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	85,  // 131: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	85,  // 132: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	38,  // 133: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 134: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	76,  // 135: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	76,  // 136: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 137: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	77,  // 138: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	90,  // 139: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	77,  // 140: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	46,  // 141: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 142: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	74,  // 143: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	38,  // 144: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	47,  // 145: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
-	76,  // 146: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
-	76,  // 147: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	76,  // 148: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
-	76,  // 149: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
-	76,  // 150: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
-	75,  // 151: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	76,  // 152: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 153: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	76,  // 154: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 155: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	91,  // 156: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	76,  // 157: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	78,  // 158: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	76,  // 159: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	56,  // 160: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	54,  // 161: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	92,  // 162: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	93,  // 163: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	61,  // 164: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	61,  // 165: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	76,  // 166: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 167: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	60,  // 168: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	61,  // 169: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	76,  // 170: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	55,  // 171: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	76,  // 172: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	76,  // 173: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 174: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	76,  // 175: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	76,  // 176: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	76,  // 177: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	25,  // 178: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	76,  // 179: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	180, // [180:180] is the sub-list for method output_type
-	180, // [180:180] is the sub-list for method input_type
-	180, // [180:180] is the sub-list for extension type_name
-	180, // [180:180] is the sub-list for extension extendee
-	0,   // [0:180] is the sub-list for field type_name
+	76,  // 32: orch.v1.Outage.ended_at:type_name -> google.protobuf.Timestamp
+	19,  // 33: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
+	76,  // 34: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	16,  // 35: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
+	79,  // 36: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	80,  // 37: orch.v1.NodeFacts.shortages:type_name -> orch.v1.Shortage
+	81,  // 38: orch.v1.NodeFacts.limits:type_name -> orch.v1.Limit
+	17,  // 39: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
+	82,  // 40: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	76,  // 41: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	20,  // 42: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
+	76,  // 43: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 44: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	76,  // 45: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	83,  // 46: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	76,  // 47: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 48: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	26,  // 49: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	65,  // 50: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	38,  // 51: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	38,  // 52: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	25,  // 53: orch.v1.Release.source:type_name -> orch.v1.Source
+	24,  // 54: orch.v1.Release.regressions:type_name -> orch.v1.Regression
+	23,  // 55: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
+	84,  // 56: orch.v1.Release.refresh:type_name -> orch.v1.Refresh
+	76,  // 57: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
+	66,  // 58: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	38,  // 59: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	85,  // 60: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	85,  // 61: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	76,  // 62: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 63: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	32,  // 64: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	67,  // 65: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	32,  // 66: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	32,  // 67: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	31,  // 68: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	76,  // 69: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	29,  // 70: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	68,  // 71: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	28,  // 72: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	24,  // 73: orch.v1.Service.failing:type_name -> orch.v1.Regression
+	69,  // 74: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	30,  // 75: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	76,  // 76: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	38,  // 77: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	86,  // 78: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	76,  // 79: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	76,  // 80: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 81: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 82: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	76,  // 83: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	38,  // 84: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	87,  // 85: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 86: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	39,  // 87: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	40,  // 88: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	76,  // 89: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 90: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	76,  // 91: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	70,  // 92: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	76,  // 93: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	37,  // 94: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	38,  // 95: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	38,  // 96: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	38,  // 97: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	38,  // 98: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	71,  // 99: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	76,  // 100: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	36,  // 101: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	72,  // 102: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	73,  // 103: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	76,  // 104: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	38,  // 105: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	76,  // 106: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	76,  // 107: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	38,  // 108: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 109: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	76,  // 110: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	76,  // 111: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	76,  // 112: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 113: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	76,  // 114: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	42,  // 115: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	88,  // 116: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	76,  // 117: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	38,  // 118: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	76,  // 119: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	41,  // 120: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	76,  // 121: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	76,  // 122: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
+	2,   // 123: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 124: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	76,  // 125: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	40,  // 126: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	89,  // 127: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	76,  // 128: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 129: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	45,  // 130: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	76,  // 131: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	85,  // 132: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	85,  // 133: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	38,  // 134: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	77,  // 135: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	76,  // 136: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	76,  // 137: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 138: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	77,  // 139: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	90,  // 140: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	77,  // 141: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	46,  // 142: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 143: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	74,  // 144: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	38,  // 145: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	47,  // 146: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	76,  // 147: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
+	76,  // 148: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	76,  // 149: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	76,  // 150: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	76,  // 151: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	75,  // 152: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	76,  // 153: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 154: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	76,  // 155: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	50,  // 156: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	91,  // 157: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	76,  // 158: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	78,  // 159: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	76,  // 160: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	56,  // 161: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	54,  // 162: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	92,  // 163: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	93,  // 164: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	61,  // 165: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 166: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	76,  // 167: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 168: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	60,  // 169: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	61,  // 170: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	76,  // 171: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	55,  // 172: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	76,  // 173: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	76,  // 174: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 175: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	76,  // 176: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	76,  // 177: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	76,  // 178: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	25,  // 179: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	76,  // 180: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	181, // [181:181] is the sub-list for method output_type
+	181, // [181:181] is the sub-list for method input_type
+	181, // [181:181] is the sub-list for extension type_name
+	181, // [181:181] is the sub-list for extension extendee
+	0,   // [0:181] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }

@@ -110,7 +110,7 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 		Warnings: slices.Concat(s.drafts().Warnings(ctx, d), d.Broken), Stopped: d.KeepStopped, Volumes: d.Volumes,
 		Pace: d.Release.Pace,
 	}
-	if !needsRelease(s.Store.View(), d) {
+	if !d.NeedsRelease(s.Store.View()) {
 		return connect.NewResponse(out), nil
 	}
 	c := d.Command(ca.From(ctx).ID)
@@ -131,14 +131,4 @@ func (s *Server) commit(ctx context.Context, d *draft.Draft) (*connect.Response[
 	out.Source = state.OwnSource(d.Release)
 	out.ExpiresAt = s.Store.View().Stack(out.Stack).GetExpiresAt()
 	return connect.NewResponse(out), nil
-}
-
-// needsRelease reports whether a draft has to be committed.
-func needsRelease(v state.View, d *draft.Draft) bool {
-	if d.IsNeeded(v) {
-		return true
-	}
-	// The specification stays the same, but deploying it again gives failing services new attempts, extends the stack's
-	// ttl, or records the playbook's new file name.
-	return d.IsRetry(v) || d.IsRenewal() || d.IsFromOtherFile(v)
 }

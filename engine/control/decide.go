@@ -83,6 +83,11 @@ func (p *planner) decideMove(pl placement, d schedule.Decision) {
 	if d.Node == "" {
 		p.replanOnRoom(pl.svc)
 	}
+	// A node may have failed again since the task was marked.
+	if phrase.Same(move.Why, phrase.Crowded) && d.Node != "" && !p.isStable(p.view.Node(d.Node), pl.svc) {
+		p.replanOnRoom(pl.svc)
+		return
+	}
 	if why := pl.plan.AdmitMove(move, d.Reason); why != nil {
 		p.explainStay(pl, why)
 		return

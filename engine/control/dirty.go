@@ -20,6 +20,7 @@ type Dirty struct {
 	dueAt      map[string]time.Time        // are due at these times
 	awaitRoom  map[string]bool             // are due when room may have become free
 	awaitNodes map[string]bool             // are due when the nodes have made progress beyond followed
+	crowded    map[string]bool             // are due when any node changes
 	focus      map[string]*reconcile.Focus // which slots their next plans have to read
 
 	followed state.NodeProgress
@@ -29,7 +30,7 @@ type Dirty struct {
 func NewDirty(due []*api.Service) *Dirty {
 	d := &Dirty{
 		due: map[string]bool{}, dueAt: map[string]time.Time{}, awaitRoom: map[string]bool{},
-		awaitNodes: map[string]bool{}, focus: map[string]*reconcile.Focus{},
+		awaitNodes: map[string]bool{}, crowded: map[string]bool{}, focus: map[string]*reconcile.Focus{},
 	}
 	for _, s := range due {
 		d.due[s.Id] = true
@@ -72,6 +73,7 @@ func (d *Dirty) Take(now time.Time) []string {
 		delete(d.dueAt, id)
 		delete(d.awaitRoom, id)
 		delete(d.awaitNodes, id)
+		delete(d.crowded, id)
 	}
 	return ids
 }
@@ -91,6 +93,9 @@ func (d *Dirty) Note(p Pass) {
 	}
 	for _, id := range p.AwaitNodes {
 		d.awaitNodes[id] = true
+	}
+	for _, id := range p.Crowded {
+		d.crowded[id] = true
 	}
 }
 

@@ -119,8 +119,9 @@ func (s *changeScan) taskChanged(before, t *api.Task, isDeleted bool) {
 	if row := s.view.LastOperationRow(t.SlotId); row.GetOperation().Halts() {
 		s.markVolumeUsers(row.Slots, row.Operation.Slots)
 	}
-	// The room of a task that was scaled away counts as free even before the task has ended (see reclaim.go).
-	if isDeleted || !state.Live(t) || state.IsScaledAway(t) {
+	// The room of a task that was scaled away or lingers counts as free before the task has ended (see reclaim.go).
+	yieldsRoom := state.IsScaledAway(t) || state.IsLingering(t)
+	if isDeleted || !state.Live(t) || yieldsRoom {
 		s.mayHaveRoom = true
 	}
 	// A task that gets a node frees the room that its predecessor has kept for it, perhaps on another node.
@@ -242,6 +243,9 @@ func (s *changeScan) markNodeWatchers() {
 		for _, name := range names {
 			s.markSlot(svc.Id, state.SlotID(svc.Id, name))
 		}
+	}
+	for id := range s.crowded {
+		s.due[id] = true
 	}
 	s.markOpenRollouts(s.view)
 	for _, r := range s.view.OpenReleases() {

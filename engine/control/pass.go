@@ -19,6 +19,7 @@ type Pass struct {
 	Wake       map[string]time.Time        // by service, when to plan again
 	AwaitRoom  []string                    // services with tasks that fit no node
 	AwaitNodes []string                    // services that wait for nodes to apply the endpoint table
+	Crowded    []string                    // services whose replicas are all on one node
 	Focus      map[string]*reconcile.Focus // for the next pass, by service; may be nil
 }
 
@@ -108,7 +109,9 @@ func (p *planner) planService(svc *api.Service, world World) {
 	if plan.AwaitsWriter { // like a task without room, it waits for the end of a task of any service
 		p.replanOnRoom(svc)
 	}
-	p.plans = append(p.plans, servicePlan{svc, plan})
+	pl := servicePlan{svc, plan}
+	p.spreadIfCrowded(pl)
+	p.plans = append(p.plans, pl)
 }
 
 // planReleases advances the releases that the services belong to.

@@ -23,6 +23,8 @@ func (p *planner) predecessorOf(pl servicePlan, t *api.Task, op slotOperation) s
 	case live.someAreStopping:
 		// While the old task of web.1 is stopping, the new task of web.2 waits, as it may fit into that room.
 		return schedule.Predecessor{}
+	case p.mayShareOutage(t, old):
+		return schedule.Predecessor{}
 	case op.exists() && state.IsStandby(old):
 		// The slot restarts during the move of its volume. Its standby only starts after t has stopped.
 		room = schedule.RoomFree
@@ -30,6 +32,13 @@ func (p *planner) predecessorOf(pl servicePlan, t *api.Task, op slotOperation) s
 		room = schedule.RoomAsLastResort // stopping first leaves the slot without a running task
 	}
 	return schedule.Predecessor{Task: old, Spec: p.view.Version(pl.svc.Id, old.Version).GetTask(), Room: room}
+}
+
+// mayShareOutage reports whether t is to replace a task that is only unready, while no other replica serves. Stopping
+// the old task for its room would then restart one replica after the other for a fault that is elsewhere.
+func (p *planner) mayShareOutage(t, old *api.Task) bool {
+	isOnlyUnready := old.Version == t.Version && state.HasTurnedUnready(old)
+	return isOnlyUnready && !slices.ContainsFunc(p.view.TasksOf(t.ServiceId), state.Serving)
 }
 
 // liveTasks has the live tasks in a service's plan, except for those that linger after they were scaled away. The plan

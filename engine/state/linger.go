@@ -5,17 +5,19 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A task that was scaled away may linger: it continues to drain after its DrainEnd, until something needs it gone.
+// A task that was scaled away or has moved may linger: it continues to drain after its DrainEnd, until something needs
+// it gone.
 
 // IsScaledAway reports whether a task is stopping because its slot is no longer wanted.
 func IsScaledAway(t *api.Task) bool {
 	return Live(t) && t.StopReasonPhrase.GetCode() == phrase.SlotUnwanted.Code
 }
 
-// IsLingering reports whether a task that was scaled away is draining beyond its DrainEnd. Nothing may wait for it:
-// others either ignore it or end its drain.
+// IsLingering reports whether a task is draining beyond its DrainEnd. Nothing may wait for it: others either ignore it
+// or end its drain.
 func IsLingering(t *api.Task) bool {
-	return Live(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Lingers.Code
+	code := t.GetWait().GetReasonPhrase().GetCode()
+	return Live(t) && (code == phrase.Lingers.Code || code == phrase.LingersAfterMove.Code)
 }
 
 // IsSpare reports whether a release has scaled a task away, but lets it serve until the new version has succeeded. Like
@@ -35,7 +37,7 @@ func (v View) HasLingering() bool { return exists(v.db.Find(lingeringTasks, ling
 const lingering = "lingering"
 
 func lingeringKey(t *api.Task) string {
-	if IsScaledAway(t) || IsSpare(t) {
+	if IsScaledAway(t) || IsLingering(t) || IsSpare(t) {
 		return lingering
 	}
 	return ""

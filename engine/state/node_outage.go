@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 )
@@ -29,6 +31,11 @@ func (w *writer) recordOutages(old, n *api.Node) {
 	}
 	if n.Status == api.NodeDown && old.Status != api.NodeDown {
 		n.LastOutage = w.newOutage(n, old.LastOutage)
+	}
+	hasRecovered := hasUnusableRuntime(old) && !hasUnusableRuntime(n)
+	if hasRecovered && old.LastRuntimeOutage != nil && w.set >= SelfHealingSet {
+		n.LastRuntimeOutage = proto.CloneOf(old.LastRuntimeOutage)
+		n.LastRuntimeOutage.EndedAt = w.now
 	}
 	if !losesRuntime(old, n) {
 		return

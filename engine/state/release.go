@@ -124,6 +124,9 @@ func (w *writer) stackWithRelease(old *api.Stack, p *api.PutRelease) *api.Stack 
 		st.CreatedAt = w.now
 	}
 	st.Release++
+	if w.set >= SelfHealingSet && (old == nil || p.Bundle != nil) {
+		st.SelfHealing = true
+	}
 	// A preview that nobody deploys any more has to expire, even if its tags keep moving.
 	if !p.Release.Refresh.GetAutomatic() {
 		w.renewTTL(st, p.Release.Spec)

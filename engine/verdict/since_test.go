@@ -26,6 +26,7 @@ func TestHealthBeginsWithAFailedCheckOrASymptom(t *testing.T) {
 		s := newSite(t)
 		s.deploy()
 		start := s.Now
+		s.Hold("shop/web", api.TaskState_TASK_STATE_RUNNING) // a successor doesn't become ready either
 		happens(s)
 		s.then(nil)
 		require.Equal(t, start, s.status().Health.Since.AsTime(), name)

@@ -83,6 +83,7 @@ func TestSituationsOfARunningSite(t *testing.T) {
 		"nothing": {happens: func(*site) {}, web: "running: ok, none"},
 		"a check fails": {
 			happens: func(s *site) {
+				s.Hold("shop/web", api.TaskState_TASK_STATE_RUNNING) // a successor doesn't become ready either
 				s.SetReady("shop/web.1#1", false)
 				s.then(nil)
 			},

@@ -14,8 +14,8 @@ def test_errors_reach_the_chat_once(t):
 def test_errors_of_the_payment_provider_are_not_ours(t):
     t.eq(simulate(t, errors = {"web@new": 0.2}, probes = {"web:unwell": [False]}).alerts("web"), {})
 
-def test_tasks_that_fail_later(t):
-    t.eq(simulate(t, unhealthy = {"web@new": "10m"}).alerts("web"), {"unwell": "only 0 of 4 tasks serve"})
+def test_tasks_that_fail_faster_than_they_are_replaced(t):
+    t.eq(simulate(t, unhealthy = {"web@new": "30s"}).alerts("web"), {"unwell": "only 0 of 4 tasks serve"})
 
 def test_after_a_rollback_the_old_version_is_watched(t):
     t.eq([n.type for n in simulate(t, crash = ["web@new"]).notifications], ["release.rolled_back"])

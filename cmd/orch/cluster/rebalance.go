@@ -20,7 +20,8 @@ func rebalanceCommand() *cobra.Command {
 		Use: "rebalance [STACK]", Short: "Spread tasks evenly over the nodes", Args: cli.UpTo(1),
 		Long: `Move tasks from full nodes to empty ones, for example after a node has come
 back. Each task is first replaced, then stopped, one task per service at a time.
-Tasks with local volumes don't move. orch never rebalances by itself.
+Tasks with local volumes don't move. By itself, orch only spreads the replicas
+of a service that are all on one node.
 
 The command doesn't wait for the moves. A task keeps serving where it is while
 it can't move, as when its network has no free address. That isn't reported as

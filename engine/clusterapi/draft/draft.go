@@ -64,6 +64,7 @@ type Draft struct {
 	prune           []string             // the files that --prune deletes from volumes, as SERVICE:PATH
 	savedPlanHash   string               // if it carries out a plan, the Hash of that plan's draft
 	savedPlanImages []*api.ResolvedImage // and the tags that the plan has resolved
+	isSavedPlan     bool                 // as opposed to a request that repeats one after a question
 	previousCounts  *api.Release         // see declaredCounts
 	unreachable     []string             // a message for each service that no node could connect to
 
@@ -79,7 +80,7 @@ type Draft struct {
 	startsStack    bool               // the stack is removed or stopped and starts again, even without changes
 	replacesQueued bool               // it is a scale that takes the place of a queued release
 	// settleTasks:
-	keptImages []*imageUse // not looked up, as their programs keep what they run
+	keptImages []*imageUse // their programs keep what they run
 	// settleRollouts:
 	unwrittenPaths map[mountPlace]bool // the VOLUMEs at which a change of the mount loses nothing
 	silentNodes    []string            // ids of the nodes that haven't answered checkUnwritten in time
@@ -105,6 +106,16 @@ func (d *Draft) IsNeeded(v state.View) bool {
 	// rollback that changes the pace of the one in progress, or if it retries a release that has failed.
 	endsConfinement := d.Release.ConfinedTo == "" && v.Release(d.Release.Stack, d.Base).GetConfinedTo() != ""
 	return endsConfinement || d.changesPaceUnderway(v) || hasStuckRelease(v, d.Release.Stack)
+}
+
+// NeedsRelease reports whether the draft has to be committed.
+func (d *Draft) NeedsRelease(v state.View) bool {
+	if d.IsNeeded(v) {
+		return true
+	}
+	// The specification stays the same, but deploying it again gives failing services new attempts, extends the stack's
+	// ttl, or records the playbook's new file name.
+	return d.IsRetry(v) || d.IsRenewal() || d.IsFromOtherFile(v)
 }
 
 // isFromPlaybook reports whether the draft deploys a playbook, as opposed to changing what the stack runs.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -79,7 +80,18 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 	if !req.Replace {
 		d.warnOfReplacement(b.View())
 	}
+	d.noteSelfHealing(b.View())
 	return d, nil
+}
+
+// noteSelfHealing says so if a deployment is the first of its stack since the upgrade that brought these defaults.
+func (d *Draft) noteSelfHealing(v state.View) {
+	st := v.Stack(d.Release.Stack)
+	isFirst := st != nil && !st.SelfHealing && v.Cluster().GetVersion() >= state.SelfHealingSet
+	if isFirst && d.NeedsRelease(v) {
+		d.warn("note: from this release on, orch replaces the stack's tasks that keep failing their health checks, " +
+			"and spreads replicas that are all on one node. Tasks with data stay as they are.")
+	}
 }
 
 // evaluate runs the playbook of a request, and returns a draft with its spec and the request's options.
@@ -121,6 +133,7 @@ func (b *Builder) evaluate(ctx context.Context, req *api.ApplyRequest) (*Draft, 
 		prune:           req.Prune,
 		savedPlanImages: req.Images,
 		savedPlanHash:   req.SpecHash,
+		isSavedPlan:     req.PlanHash != "",
 		hasNewContent:   true,
 	}, nil
 }

@@ -123,7 +123,7 @@ func (s *service) advanceCurrent(slot *api.Slot, o occupants) {
 		case giveUp:
 			s.giveUpIfLost(t)
 		case stopNow:
-			s.stop(t, phrase.ReplacedBy(o.current.Id))
+			s.stop(t, s.whyReplaced(t, o.current))
 		case stopIfSpare:
 			s.stopWithinBounds(t, phrase.ReplacedBy(o.current.Id))
 		case startOver:

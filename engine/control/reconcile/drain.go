@@ -32,7 +32,7 @@ func (s *service) finishDrains() {
 func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 	periodEnd := state.DrainEnd(s.view, t)
 	isPeriodOver := !s.now.Before(periodEnd)
-	// A task that was only scaled away may get more time for its requests. linger then sets its wait.
+	// A task that was only scaled away or moved may get more time for its requests. linger then sets its wait.
 	if isPeriodOver && s.linger(t) {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxLinger is how long a task that was only scaled away may take to finish its requests.
+	// maxLinger is how long a task that was only scaled away or moved may take to finish its requests.
 	maxLinger = time.Hour
 	// lingeringSet is the command set since which all engines know lingering tasks.
 	lingeringSet = 12
@@ -25,12 +25,13 @@ func (s *service) linger(t *api.Task) bool {
 	if !isBusy || !s.now.Before(end) {
 		return false
 	}
-	if !s.mayLinger(t) || s.isAwaited(t) {
+	why := s.whyLingers(t)
+	if why == nil || s.isAwaited(t) {
 		return false
 	}
 	// This wait is what marks the task as lingering.
 	if !state.IsLingering(t) {
-		wait := &api.Wait{ReasonPhrase: phrase.Lingers, Since: t.StopSince, Deadline: stamp(end)}
+		wait := &api.Wait{ReasonPhrase: why, Since: t.StopSince, Deadline: stamp(end)}
 		s.change(&api.TaskChange{Id: t.Id, Wait: wait})
 	}
 	s.AwaitsNodes = true // plan again when the nodes report what is still in flight
@@ -38,12 +39,22 @@ func (s *service) linger(t *api.Task) bool {
 	return true
 }
 
-// mayLinger reports whether a task stops only because the count has fallen, and its service sets no drain.
-func (s *service) mayLinger(t *api.Task) bool {
-	isOnlyScaledAway := s.svc.Spec.Mode == api.ModeReplicated && state.IsScaledAway(t) && t.Version == s.svc.Version
+// whyLingers returns the wait of a task that stops only because the count has fallen or for a better balance, if its
+// service sets no drain. Otherwise it returns nil.
+func (s *service) whyLingers(t *api.Task) *api.Phrase {
 	// Specs store the default drain, so FixedDrain tells whether somebody has written that same value.
 	hasDefaultDrain := s.svc.Spec.Task.GetDrain().AsDuration() == spec.DefaultDrain && !s.svc.Spec.FixedDrain
-	return isOnlyScaledAway && hasDefaultDrain && s.view.Cluster().GetVersion() >= lingeringSet
+	if s.svc.Spec.Mode != api.ModeReplicated || t.Version != s.svc.Version || !hasDefaultDrain {
+		return nil
+	}
+	if state.IsScaledAway(t) && s.view.Cluster().GetVersion() >= lingeringSet {
+		return phrase.Lingers
+	}
+	hasMoved := state.ShouldMove(t) && t.StopReasonPhrase.GetCode() == phrase.ReplacedBy("").Code
+	if hasMoved && s.view.Stack(s.svc.Stack).GetSelfHealing() {
+		return phrase.LingersAfterMove
+	}
+	return nil
 }
 
 // isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.

@@ -72,6 +72,9 @@ func (sc *scanner) canSkip(slot *api.Slot, tasks []*api.Task) bool {
 	if sc.isSettled && slot.Version != sc.svc.Version {
 		return false // the slot's version has to be corrected
 	}
+	if state.HasTurnedUnready(t) {
+		return false // it may have to be replaced
+	}
 	if isInTransition(t) || hasHostTrouble(t) || !sc.isSuitable(t.NodeId) {
 		return false
 	}

@@ -42,6 +42,7 @@ func (s *service) planSlots() {
 		}
 	}
 	s.stopStranded(regular)
+	s.replaceUnready(regular)
 	s.planMoves(regular)
 	s.clearStaleWaits()
 }

@@ -20,7 +20,7 @@ func ExcusedUntil(v state.View, r *api.Rollout, now time.Time) (dependency strin
 		return "", time.Time{}
 	}
 	for _, other := range v.AllNeeds(svc) {
-		end := endOfOutage(v, other, now)
+		end := EndOfOutage(v, other, now)
 		if end.After(r.Journal[0].BegunAt.AsTime()) && end.Add(reconnectTime).After(until) {
 			dependency, until = other.Id, end.Add(reconnectTime)
 		}
@@ -28,9 +28,9 @@ func ExcusedUntil(v state.View, r *api.Rollout, now time.Time) (dependency strin
 	return dependency, until
 }
 
-// endOfOutage returns since when a service has been serving, or now if it is down. It returns zero for one that isn't
+// EndOfOutage returns since when a service has been serving, or now if it is down. It returns zero for one that isn't
 // meant to serve, such as a job or a service without replicas.
-func endOfOutage(v state.View, svc *api.Service, now time.Time) time.Time {
+func EndOfOutage(v state.View, svc *api.Service, now time.Time) time.Time {
 	if svc.Spec.Mode == api.ModeJob || !slices.ContainsFunc(v.SlotsOf(svc.Id), state.IsRegular) {
 		return time.Time{}
 	}

@@ -60,7 +60,7 @@ func TestFailingRequestsAreNoOlderThanTheTasksThatServe(t *testing.T) {
 	firstOutage := w.Now
 	restart := func(task string) time.Time {
 		w.SetReady(task, false)
-		require.NoError(t, w.Advance(time.Minute))
+		require.NoError(t, w.Advance(50*time.Second))
 		w.SetReady(task, true)
 		require.NoError(t, w.Advance(time.Minute))
 		return w.State.View().Task(task).Status.ReadySince.AsTime()

@@ -94,7 +94,7 @@ func TestDescribe(t *testing.T) {
 			"when the drain timeout expired; whatever the task doesn't finish before it exits is cut. To wait " +
 			`longer, raise the service's drain, as in drain = "5m"`},
 		{&api.Task{Wait: &api.Wait{ReasonPhrase: phrase.Lingers}}, &api.Task{Drained: true, Cut: 1},
-			"task.cut 1 connection or request was still in flight when the scaled-away task had to make way for " +
+			"task.cut 1 connection or request was still in flight when the task had to make way for " +
 				"another task or change, or had used up its hour; whatever it doesn't finish before it exits is cut"},
 		{&api.Task{Drained: true, Cut: 3}, &api.Task{Drained: true, Cut: 3}, ""},
 		{&api.Stack{}, &api.Stack{Stopped: true}, "stack.stopping "},

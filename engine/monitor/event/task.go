@@ -43,14 +43,14 @@ func taskEvent(before, after *api.Task) []*api.Event {
 }
 
 // cutText describes what was in flight to a task when its time to drain ended.
-// A task that is scaled away lingers: it drains beyond the service's timeout, so raising that wouldn't have helped.
+// A task that lingers drains beyond the service's timeout, so raising that wouldn't have helped.
 func cutText(n uint32, hasLingered bool) string {
 	what := fmt.Sprintf("%d connections or requests were", n)
 	if n == 1 {
 		what = "1 connection or request was"
 	}
 	if hasLingered {
-		return what + " still in flight when the scaled-away task had to make way for another task or change, " +
+		return what + " still in flight when the task had to make way for another task or change, " +
 			"or had used up its hour; whatever it doesn't finish before it exits is cut"
 	}
 	return what + " still in flight when the drain timeout expired; whatever the task doesn't finish before it " +

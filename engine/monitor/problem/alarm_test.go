@@ -54,6 +54,7 @@ func TestAnOldOutageOfADependencyHidesNoNewOne(t *testing.T) {
 		l := newLeader(t)
 		l.deployShop()
 		l.watchShop(time.Minute)
+		l.world.Hold("shop/db", api.TaskState_TASK_STATE_RUNNING) // a successor doesn't become ready either
 		l.world.SetReady("shop/db.1#1", false)
 		l.watchShop(delay)
 		l.sent("", "shop/db: problem raised")

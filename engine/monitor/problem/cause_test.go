@@ -25,7 +25,8 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 	}
 	require.NoError(t, w.AddTarget("offsite", time.Hour))
 	task := func(image string, mounts ...*api.Mount) *api.TaskSpec {
-		return &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image, Mounts: mounts}
+		liveness := &api.HealthCheck{Type: api.HealthTCP, Port: 80} // so that unready tasks aren't replaced
+		return &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image, Mounts: mounts, Liveness: liveness}
 	}
 	_, err := w.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{{
 		Name: "db", Mode: api.ModeReplicated, Replicas: 1,

@@ -56,7 +56,9 @@ func (s *site) deploy(image string) {
 	web := service("web", image)
 	web.Ports = []*api.PortSpec{{Target: 80, Publish: 80}}
 	web.DependsOn = []*api.Dependency{{Service: "db", Condition: "ready"}}
-	_, err := s.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{service("db", "db"), web}}, "run")
+	db := service("db", "db")
+	db.Task.Liveness = &api.HealthCheck{Type: api.HealthTCP, Port: 5432} // so that it isn't replaced while unready
+	_, err := s.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{db, web}}, "run")
 	require.NoError(s.t, err)
 	require.NoError(s.t, s.Advance(time.Minute))
 }

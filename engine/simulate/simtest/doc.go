@@ -144,7 +144,8 @@
 //	a service that has exited with code 0 for good:
 //	    completed_service
 //	running only once healthy, unhealthy ones replaced:
-//	    readiness_and_liveness
+//	    readiness_and_liveness unready_is_replaced unready_in_an_outage unready_stop_first unready_stays
+//	    unready_without_room unready_successors_crash
 //	placement: constraints, platform, spread, limits, ports, resources, failing nodes:
 //	    constraints_and_eviction platform spread spread_over_two_levels max_per_node host_ports
 //	    ports_of_a_node_come_free placement_refusals failing_node_comes_last local_volume
@@ -163,6 +164,8 @@
 //	service can spare; nothing is written while a task waits:
 //	    no_room_for_both network_without_addresses no_address_takes_no_room no_address_and_no_node
 //	    TestComesToRest
+//	replicas that are all on one node are spread:
+//	    crowded_replicas_spread crowded_replicas_stay
 //	rebalancing, on demand:
 //	    rebalance_after_a_node_returned rebalance_stop_first rebalance_that_fails
 //	    rebalance_overtaken rebalance_without_addresses TestRebalance TestRebalanceCarriedOut

@@ -90,6 +90,7 @@ var (
 	NeverPlaced     = with0("superseded_before_placement", "superseded before it had a node")
 	NeverNeeded     = with0("superseded_before_use", "superseded before it was needed")
 	ReplacedBy      = with1[string]("replaced_by", "replaced by %s")
+	StaysUnready    = with0("stays_unready", "it kept failing its health check")
 	MakesRoom       = with0("makes_room", "making room for the next version")
 	ServesAgain     = with1[string]("predecessor_serves_again", "%s is serving again")
 	RunsOn          = with1[string]("predecessor_runs_on", "%s keeps running")
@@ -106,6 +107,7 @@ var (
 	InDomain       = with2[string, *api.Phrase]("in_domain", "%s of %s")
 	FewerOfService = with4[string, int, string, int]("fewer_of_service",
 		"node %q has %s of %q, and its current node has %s")
+	Crowded    = with0("crowded", "all replicas were on one node")
 	FewerTasks = with3[string, int, int]("fewer_tasks",
 		"node %q has %s tasks in total, and its current node has %s")
 )
