@@ -36,7 +36,6 @@ func TestARefreshFollowsATag(t *testing.T) {
 	d.apply(&api.ApplyRequest{SpecHash: p.SpecHash, BaseRelease: p.BaseRelease, Images: p.Images, Refresh: p.Refresh})
 	d.runs("db", "db:1@sha256:2")
 	d.runs("check", "db:1@sha256:2")
-	d.runs("web", "web:1@sha256:1")
 }
 
 // A plan advises a refresh of the service when its sidecar's tag has moved.

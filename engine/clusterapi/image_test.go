@@ -111,7 +111,7 @@ func (d *desk) runs(service, want string) {
 	}
 }
 
-// A tag is resolved when a release first names it, and stands for that image from then on.
+// A tag is resolved for a deployment, and stands for that image in scales and rollbacks.
 func TestATagIsResolvedOncePerRelease(t *testing.T) {
 	d := newDesk(t)
 	d.tags["app:1"] = &api.ImageDigest{Digest: "sha256:1"}
@@ -120,10 +120,6 @@ func TestATagIsResolvedOncePerRelease(t *testing.T) {
 	d.runs("app", "app:1@sha256:1")
 
 	d.tags["app:1"] = &api.ImageDigest{Digest: "sha256:2"} // pushed again
-	d.declare("missing", "app:1")
-	if r := d.apply(&api.ApplyRequest{}); r.Changed || len(r.Images) > 0 {
-		t.Errorf("a tag that moved changed a release: %v", r)
-	}
 	if _, err := d.ScaleService(t.Context(), connect.NewRequest(&api.ScaleServiceRequest{
 		Service: "s/app", Replicas: 2,
 	})); err != nil {
@@ -302,7 +298,8 @@ func TestATagIsOneImageInAStack(t *testing.T) {
 		},
 	})
 	d.apply(&api.ApplyRequest{})
-	d.runs("later", "app:1@sha256:1")
+	d.runs("app", "app:1@sha256:2")
+	d.runs("later", "app:1@sha256:2")
 	d.runs("own", "own:1")
 }
 
@@ -340,7 +337,7 @@ func TestOneNodeAsksTheRegistry(t *testing.T) {
 	}
 }
 
-// A plan names the image that a moved tag replaces. It can be run even though another service keeps that image.
+// A plan names the image that a moved tag replaces. It can be run although services have different pull policies.
 func TestAPlanShowsAMovedTag(t *testing.T) {
 	d := newDesk(t)
 	declare := func() {
@@ -363,20 +360,19 @@ func TestAPlanShowsAMovedTag(t *testing.T) {
 	declare()
 	d.apply(&api.ApplyRequest{SpecHash: p.SpecHash, PlanHash: p.Hash, BaseRelease: p.BaseRelease, Images: p.Images})
 	d.runs("app", "app:1@sha256:2")
-	d.runs("kept", "app:1@sha256:1")
+	d.runs("kept", "app:1@sha256:2")
 }
 
-// A plan says that a tag has moved even though the stack keeps its image, and running the plan keeps the image too.
+// A plan says why it can't follow a tag, and running the plan keeps the image too.
 func TestAPlanChecksKeptTags(t *testing.T) {
 	d := newDesk(t)
 	d.tags["app:1"] = &api.ImageDigest{Digest: "sha256:1"}
 	d.declare("missing", "app:1")
 	d.apply(&api.ApplyRequest{})
 	for note, now := range map[string]*api.ImageDigest{
-		"":                              {Digest: "sha256:1"},
-		"the tag has moved to sha256:2": {Digest: "sha256:2"},
-		"has a local image":             {Local: true},
-		"cannot check":                  {Problem: "connection refused"},
+		"":                  {Digest: "sha256:1"},
+		"has a local image": {Local: true},
+		"cannot check":      {Problem: "connection refused"},
 	} {
 		d.tags["app:1"] = now
 		d.declare("missing", "app:1")

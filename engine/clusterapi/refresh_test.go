@@ -100,6 +100,7 @@ func TestADeploymentKeepsRefreshedImages(t *testing.T) {
 	require.Equal(t, []string{"check, db"}, release.CausePhrase.Args)
 	require.NotNil(t, release.Refresh)
 
+	d.push("web:1", 1)
 	r := d.redeploy()
 	require.False(t, r.Changed || r.Unconfirmed)
 	require.Empty(t, r.Changes)
@@ -186,7 +187,7 @@ func TestAnImageThatWasRolledBackIsRemembered(t *testing.T) {
 	d.stack = proto.CloneOf(d.playbook)
 	preview, err := d.Plan(t.Context(), connect.NewRequest(&api.PlanRequest{Bundle: &api.Bundle{}}))
 	require.NoError(t, err)
-	require.Contains(t, preview.Msg.String(), "an image that the stack has tried before")
+	require.Contains(t, preview.Msg.String(), "db:1 is one that the stack has tried")
 	d.stack = proto.CloneOf(d.playbook)
 	deployment := d.apply(&api.ApplyRequest{Refresh: []string{"db"}})
 	require.Contains(t, strings.Join(deployment.Warnings, "\n"), "db:1 is one that the stack has tried")

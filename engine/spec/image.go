@@ -24,8 +24,8 @@ func IsFromRegistry(t *api.TaskSpec) bool {
 	return t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever
 }
 
-// KeptImage returns the image that a service keeps from the stack's previous release, so that a moved
-// tag changes nothing by itself. It returns "" if the tag is new, if the pull policy wants the tag
+// KeptImage returns the image that a service keeps from the stack's previous release, unless the
+// deployment follows its tag. It returns "" if the tag is new, if the pull policy wants the tag
 // resolved for each release, or if the tag has no digest yet and the service's tasks are replaced
 // anyway. svc still has the plain tag, as its playbook gives it.
 func KeptImage(old *api.StackSpec, svc *api.ServiceSpec) string {

@@ -149,7 +149,7 @@ stack(param("name"), services = [service("web", image = param("image", default =
 		t.Fatalf("the first release hasn't resolved the tag:\n%s", out)
 	}
 	second := r.Put("app", "1", nil)
-	says(0, "the tag has moved to "+second, "plan", "--set", "name=a")
+	says(3, image+"@"+second, "plan", "--set", "name=a")
 	hasOnlyChecked()
 	says(3, "currently runs "+image+"@"+first, "plan", "--set", "name=a", "--set", "pull=always")
 	hasOnlyChecked()

@@ -10,7 +10,7 @@ import (
 	"orch/cmd/e2e"
 )
 
-// A refresh installs the image that a tag has moved to, and the unchanged playbook keeps it.
+// A refresh installs the image that a tag has moved to, and so does a deployment unless that was undone.
 func TestAStackIsRefreshed(t *testing.T) {
 	c := e2e.NewLocal(t)
 	c.UseDocker()
@@ -35,7 +35,6 @@ func TestAStackIsRefreshed(t *testing.T) {
 	e2e.Says(t, c.Orch("stack", "refresh", "shop"), "Nothing to refresh")
 
 	publish("second")
-	e2e.Says(t, c.Orch("plan", path), "add --refresh web")
 	e2e.Says(t, c.Orch("stack", "refresh", "shop", "--dry-run"), "task.image")
 	runs("first")
 	c.Orch("stack", "refresh", "shop", "web")
@@ -46,5 +45,9 @@ func TestAStackIsRefreshed(t *testing.T) {
 	e2e.Says(t, c.Orch("deploy", path), "release 3 is unchanged")
 	runs("first")
 	e2e.Says(t, c.Orch("stack", "refresh", "shop", "--dry-run"), "the stack has tried before")
+
+	publish("third")
+	c.Orch("deploy", path)
+	runs("third")
 	c.Orch("down")
 }

@@ -39,7 +39,18 @@ func addUse(uses []*imageUse, stack string, program *api.ServiceSpec) []*imageUs
 func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft) error {
 	oldPrograms := spec.Programs(old)
 	kept, unresolved := d.reuseDigests(b.View(), oldPrograms)
-	d.keptImages = kept
+	if err := b.resolveNewTags(ctx, oldPrograms, d, unresolved); err != nil {
+		return err
+	}
+	// These come last in d.Images, because imageOfSavedPlan takes the first entry of a tag.
+	d.keptImages = b.followTags(ctx, b.View(), d, kept)
+	return nil
+}
+
+// resolveNewTags gives an image to the programs that don't take theirs from what the stack runs.
+func (b *Builder) resolveNewTags(
+	ctx context.Context, oldPrograms *api.StackSpec, d *Draft, unresolved []*imageUse,
+) error {
 	if len(unresolved) == 0 {
 		return nil
 	}
@@ -58,8 +69,7 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 		d.Images = append(d.Images, image)
 		// Whoever returns to an earlier tag knows its image. Under an unchanged tag, a failed one would pass unnoticed.
 		if spec.WithoutDigest(image.Previous) == use.image {
-			_, digest, _ := strings.Cut(image.Resolved, "@")
-			d.warnIfTriedBefore(b.View(), use.image, digest)
+			d.warnIfTriedBefore(b.View(), use.image, digestOf(image.Resolved))
 		}
 		for _, program := range use.programs {
 			program.Task.Image = image.Resolved // programs share their tasks with the draft's spec
@@ -68,8 +78,14 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 	return refusal(Blocked, errors.Join(problems...))
 }
 
-// reuseDigests gives programs the images that they run already, so that a moved tag changes nothing, or that a saved
-// plan has resolved. It returns the tags of the first kind, and the remaining ones, which nodes have to look up.
+// digestOf returns the digest in the name of an image, or "".
+func digestOf(image string) string {
+	_, digest, _ := strings.Cut(image, "@")
+	return digest
+}
+
+// reuseDigests gives programs the images that they run already, or that a saved plan has resolved. It returns the tags
+// of the first kind, which may have moved since, and the remaining ones, which have no image yet.
 func (d *Draft) reuseDigests(v state.View, oldPrograms *api.StackSpec) (kept, unresolved []*imageUse) {
 	programs := spec.Programs(d.Release.Spec).Services
 	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build

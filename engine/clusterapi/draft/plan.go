@@ -12,9 +12,8 @@ import (
 	"orch/engine/spec"
 )
 
-// Plan returns what a draft would change, with notes about the tags that have moved although it keeps their images.
+// Plan returns what a draft would change.
 func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
-	moved := b.movedTags(ctx, d.keptImages)
 	p, err := b.simulate(ctx, d)
 	if err != nil {
 		return nil, err
@@ -22,7 +21,6 @@ func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
 	// The plan has its hashes already, so nothing below affects them.
 	p.Spec = d.privateConfigs.Conceal(p.Spec)
 	p.BaseSource = runningSource(b.View(), p.Stack)
-	p.Images = slices.Concat(p.Images, moved)
 	p.Warnings = slices.Concat(p.Warnings, d.rerunWarnings(b.View()))
 	// A saved plan is deployed without the usual question, because its reader has agreed to it.
 	for _, change := range d.Reverts(b.View(), time.Now()) {

@@ -62,7 +62,7 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	// A rollback is only undone by deploying the same content that it has rolled back. A changed playbook isn't
 	// reported.
 	rollback := rollbackInEffect(v, deployment)
-	if rollback != nil && d.repeats(v, deployment) {
+	if rollback != nil && d.repeats(v, deployment, rollback) {
 		note(phrase.Cause(rollback), rollback)
 	}
 	for _, value := range d.newSecrets {

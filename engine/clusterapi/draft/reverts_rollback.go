@@ -24,7 +24,7 @@ func rollbackInEffect(v state.View, deployment *api.Release) *api.Release {
 		if !isRollbackRelease(r) {
 			continue
 		}
-		// A deployment keeps the images that run, so it doesn't undo the rollback of a refresh.
+		// A deployment doesn't undo the rollback of a refresh (see isRefreshUndone).
 		staysAfterDeployment := !state.GoesBackPast(r, deployment.Number)
 		if i > 0 && staysAfterDeployment && differsOnlyInDigests(standing[i-1], r) {
 			continue
@@ -49,18 +49,23 @@ func differsOnlyInDigests(a, b *api.Release) bool {
 	return hashWithTags(a) == hashWithTags(b) && declaredHash(a.Spec) != declaredHash(b.Spec)
 }
 
-// repeats reports whether the draft brings back the content of a deployment. The images that it only keeps from what
-// the stack runs may have other digests.
-func (d *Draft) repeats(v state.View, deployment *api.Release) bool {
+// repeats reports whether the draft brings back the content of a deployment that a rollback has undone. The images that
+// it only keeps from what the stack runs may have other digests. So may those that the rollback hasn't changed: a tag
+// that has moved meanwhile is no sign that the fault is fixed.
+func (d *Draft) repeats(v state.View, deployment, rollback *api.Release) bool {
 	if d.contentHash(v) == contentHash(v, currentRelease(v, v.Stack(deployment.Stack))) {
 		return false // the stack has this content already
 	}
 	isKept := d.programsThatKeepImages(v)
 	next := spec.Programs(d.Release.Spec).Services
+	restored := spec.Programs(rollback.Spec).Services
 	refreshed := proto.CloneOf(deployment)
 	for _, program := range spec.Programs(refreshed.Spec).Services {
 		image := spec.Find(next, program.Name).GetTask().GetImage()
-		if isKept[program.Name] && spec.WithoutDigest(image) == spec.WithoutDigest(program.Task.Image) {
+		isRestored := spec.Find(restored, program.Name).GetTask().GetImage() == program.Task.Image
+		isUninvolved := isRestored && spec.IsFromRegistry(program.Task)
+		hasSameTag := spec.WithoutDigest(image) == spec.WithoutDigest(program.Task.Image)
+		if hasSameTag && (isKept[program.Name] || isUninvolved) {
 			program.Task.Image = image
 		}
 	}
