@@ -30,7 +30,9 @@ func TestMain(m *testing.M) {
 func userspace(t *testing.T) *Mesh {
 	t.Helper()
 	testneed.Root(t)
-	m, err := Open(t.TempDir(), t.TempDir(), 0)
+	// The port stays unbound until the device is configured, so the kernel could give an ephemeral one to another test.
+	const belowEphemeralPorts = 15820
+	m, err := Open(t.TempDir(), t.TempDir(), belowEphemeralPorts)
 	if err != nil {
 		t.Fatal(err)
 	}
