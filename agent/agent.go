@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -150,6 +151,7 @@ func New(cfg Config) (*Agent, error) {
 		Cluster: cfg.Cluster, Runtimes: []worker.Runtime{a.docker, a.process}, Checks: checks, Volumes: a.volumes,
 		Local: a.local, ServiceAddress: a.plane.Inside, AccessLog: a.plane.AccessLog, Logger: cfg.Logger,
 		FreePorts: a.plane.FreePorts,
+		Listeners: func(p task.Processes) map[string]netip.AddrPort { return a.usage.Listeners(p) },
 		Watchdog:  newWatchdog(cfg), Archive: a.archive, DeadlineDir: filepath.Join(cfg.Dir, "deadlines"),
 	})
 	a.cleaner.Docker = a.docker

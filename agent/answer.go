@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"orch/agent/backup/probe"
+	"orch/agent/health"
 	"orch/engine/api"
 	"orch/engine/api/repository"
 )
@@ -87,6 +88,12 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 	case *api.Ask_Ports:
 		id := k.Ports.Task
 		return &api.Answer{Symptoms: a.closedPorts(ctx, a.plane.ServedPorts()[id], a.worker.Processes()[id])}
+	case *api.Ask_Visit:
+		address, _, err := a.worker.Address(k.Visit.Task)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{Visit: health.Visit(ctx, address, k.Visit)}
 	case *api.Ask_Written:
 		isUnwritten, err := a.docker.IsUnwritten(ctx, k.Written)
 		if err != nil {

@@ -125,7 +125,7 @@ var healthFuncs = []*Func{
 	}),
 	{
 		Name: "health.none",
-		Doc: "Disables the health check: a task is ready as soon as it runs, whatever its image declares.\n" +
+		Doc: "Disables the health check: a task is ready as soon as it runs, whatever its image or its ports.\n" +
 			"A service without `health` uses the image's HEALTHCHECK.",
 		Returns: "health",
 		Example: `health.none()`,

@@ -216,7 +216,7 @@ func emptyResult() starlark.Value { return resultOf(&api.Op{Ok: true}) }
 
 func resultOf(op *api.Op) starlark.Value {
 	var requests uint64
-	for _, x := range op.Samples { // only a watch has any, in its one sample
+	for _, x := range op.Samples { // only a watch or a visit has any, in its one sample
 		requests += x.Requests + x.OldRequests
 	}
 	return Frozen(starlarkstruct.FromStringDict(starlark.String("result"), starlark.StringDict{

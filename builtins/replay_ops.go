@@ -162,12 +162,18 @@ var rMethods = []method{
 			{Name: "max_failed", Kind: countKind, Default: "0",
 				Doc: "Number of slots that may fail. One more failure ends the wait."},
 			duringParam,
+			{Name: "error_rate", Kind: marginKind, Default: "None",
+				Doc: "Also compare the requests to both versions meanwhile, and fail as r.watch does with this " +
+					"error_rate. None ignores requests."},
 		},
 		Example: `if not r.wait_healthy(batch, min_healthy = "30s").ok: ...`,
 	}, func(p *Replay, c *call) *api.Op {
 		o := &api.Op{
 			Kind: api.OpWaitHealthy, Duration: c.duration("min_healthy"), Timeout: c.duration("timeout"),
 			MaxFailed: int32(c.int("max_failed")), During: c.str("during"),
+		}
+		if c.has("error_rate") {
+			o.Probe = c.countProbe()
 		}
 		if group, ok := c.values[c.indexOf("slots")].(string); ok {
 			o.Group = group
@@ -219,6 +225,8 @@ var rMethods = []method{
 	}),
 	trafficOp,
 	watchOp,
+	visitOp,
+	{roomFunc, (*Replay).room},
 	op(&Func{
 		Name: "r.wait_signal",
 		Doc:  "Waits for an operator's signal, such as `orch rollout promote SERVICE`.",

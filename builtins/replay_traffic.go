@@ -45,22 +45,34 @@ var trafficOp = op(&Func{
 		"no client waits for them. During mirroring, probe.traffic and probe.compare evaluate both versions on the " +
 		"mirrored requests.",
 	Params: []Param{
-		{Name: "new", Kind: percentKind, Doc: `Percentage for the new version, 10 or "10%".`},
+		{Name: "new", Kind: percentKind, Default: "None",
+			Doc: `Percentage for the new version, 10 or "10%". None gives each task the same share again.`},
 		{Name: "mirror", Kind: percentKind, Default: "0",
 			Doc: `Percentage of requests to copy to the new version, 10 or "10%". Requires new = 0.`},
 		{Name: "methods", Kind: list(methodKind), Default: "[]",
 			Doc: `HTTP methods to mirror, such as ["GET", "POST"]; [] means the safe methods: GET, HEAD, OPTIONS and ` +
 				"TRACE."},
+		{Name: "trial", Kind: boolKind, Default: "False",
+			Doc: "Keep the tasks that r.replace replaces start-first running, until a call without trial. With " +
+				"new = 0, nothing at all reaches the new version, not even other services."},
 	},
 	Example: `r.traffic(new = 10)`,
 }, func(_ *Replay, c *call) *api.Op {
 	o := &api.Op{Kind: api.OpTraffic, Count: int32(c.int("new")), Mirror: int32(c.int("mirror"))}
 	o.Methods = c.strings("methods")
+	if !c.has("new") {
+		o.Count = api.EvenShare
+	}
+	if get[bool](c, "trial") {
+		o.Text = api.Trial
+	}
 	if c.bad {
 		return o
 	}
 	switch {
-	case o.Count > 0 && o.Mirror > 0:
+	case o.Text == api.Trial && o.Mirror > 0:
+		c.errorf("mirror", "mirror can't apply in a trial, which sends nothing to a version without traffic")
+	case o.Count != 0 && o.Mirror > 0:
 		c.errorf("mirror", "mirror needs new = 0: a version that gets requests itself needs no copies")
 	case len(o.Methods) > 0 && o.Mirror == 0:
 		c.errorf("methods", "methods selects the requests to copy, but mirror is 0")
@@ -94,9 +106,29 @@ var watchOp = op(&Func{
 	if c.duration("duration").AsDuration() == 0 {
 		return nil
 	}
-	margins := map[string]float64{api.TrafficErrorRate: get[float64](c, "error_rate")}
 	return &api.Op{
-		Kind: api.OpWatch, Duration: c.duration("duration"), Count: int32(c.int("enough")),
-		Probe: &api.Probe{Type: api.ProbeCount, Margins: margins},
+		Kind: api.OpWatch, Duration: c.duration("duration"), Count: int32(c.int("enough")), Probe: c.countProbe(),
 	}
+})
+
+// countProbe returns the probe of an op that watches requests, with its error_rate.
+func (c *call) countProbe() *api.Probe {
+	margins := map[string]float64{api.TrafficErrorRate: get[float64](c, "error_rate")}
+	return &api.Probe{Type: api.ProbeCount, Margins: margins}
+}
+
+var visitOp = op(&Func{
+	Name: "r.visit",
+	Doc: "Sends a GET request for the path of each route to one task, and for / on its other ports that speak HTTP.\n" +
+		"It fails on a server error or a hang, and the new version gets several attempts. Only the paths that both " +
+		"versions have are requested. The result's .requests is 0 if there was no such path, or no task to ask.",
+	Params: []Param{
+		{Name: "version", Kind: choice(api.VisitOld, api.VisitNew), Position: true, Doc: "Which version to ask."},
+	},
+	Example: `if r.visit("old").ok and not r.visit("new").ok: ...`,
+}, func(p *Replay, c *call) *api.Op {
+	if to := p.rollout.To; len(api.ServedPorts(to.GetPorts(), to.GetRoutes())) == 0 {
+		return nil
+	}
+	return &api.Op{Kind: api.OpVisit, Text: c.str("version")}
 })

@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,11 +9,11 @@ import (
 	"go.starlark.net/starlark"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
-// DefaultStrategy is the strategy of a rollout() without one. engine/control/rollout has the same
-// constant.
-const DefaultStrategy = "@orch//rollout.star:rolling"
+// DefaultStrategy is what the spec of a rollout() without a strategy names; see spec.HasDefaultStrategy.
+const DefaultStrategy = spec.Rolling
 
 // amountKind returns the kind of a number of tasks or a percentage, of at least least.
 func amountKind(least int, want string) Kind {
@@ -46,15 +47,16 @@ const orderIfServing = "start-first-if-serving"
 var rolloutFunc = &Func{
 	Name: "rollout",
 	Doc: "How a service is updated to a new version: in batches, or with a strategy.\n" +
-		"A strategy is a function. @orch//rollout.star has rolling (the default), canary, blue_green, progressive, " +
-		"one_zone_at_a_time, rings and all_at_once; @orch//traffic.star has guarded, weighted_canary and " +
-		"dark_launch; @orch//database.star has expand_contract and primary_last. `orch doc NAME` describes each of " +
-		"them, and `orch doc r` explains how to write your own. A rollback policy can't have a strategy or jobs, " +
-		"because the engine performs rollbacks itself.",
+		"A strategy is a function, and the default one is automatic. @orch//rollout.star has rolling, canary, " +
+		"blue_green, progressive, one_zone_at_a_time, rings and all_at_once; @orch//traffic.star has guarded, " +
+		"weighted_canary and dark_launch; @orch//database.star has expand_contract and primary_last. " +
+		"`orch doc NAME` describes each of them, and `orch doc r` explains how to write your own. A rollback policy " +
+		"can't have a strategy or jobs, because the engine performs rollbacks itself.",
 	Returns: "rollout",
 	Params: []Param{
-		{Name: "parallelism", Kind: parallelismKind, Default: "1",
-			Doc: `Number of tasks replaced at the same time, or a percentage such as "25%".`},
+		{Name: "parallelism", Kind: parallelismKind, Default: "None",
+			Doc: `Number of tasks replaced at the same time, or a percentage such as "25%". With None, ` +
+				"an update begins with one task, and its batches grow as far as there is room."},
 		{Name: "delay", Kind: durationKind, Default: `"0s"`, Doc: "Pause between batches."},
 		{Name: "order", Kind: choice("start-first", "stop-first", orderIfServing), Default: "None",
 			Doc: "start-first: the new task is ready before the old one stops. stop-first: the old task stops before " +
@@ -64,9 +66,9 @@ var rolloutFunc = &Func{
 				"start-first-if-serving: like None, but also stop-first for a service without a port, a route or a " +
 				"health check, such as a scheduler. With a strategy, this is the default order of r.replace."},
 		{Name: "monitor", Kind: durationKind, Default: `"10s"`,
-			Doc: "How long new tasks must stay ready to count as successful. Applies to each batch, to a first " +
-				"release, and after scaling. A strategy monitors its own tasks, so with one, this applies only to " +
-				"tasks that it doesn't see."},
+			Doc: "How long new tasks must stay ready to count as successful. Applies to an update's first task, to " +
+				"each batch of a fixed size, to a first release, and after scaling. A strategy monitors its own " +
+				"tasks, so with one, this applies only to tasks that it doesn't see."},
 		{Name: "max_failure_ratio", Kind: ratioKind(), Default: "0.0",
 			Doc: "Fraction of tasks that may fail, from 0 to 1."},
 		{Name: "on_failure", Kind: choice("rollback", "pause", "continue"), Default: `"rollback"`,
@@ -132,7 +134,8 @@ func (c *call) rollout() *Value {
 			c.errorf("params", "params are arguments of a strategy: add strategy = FUNCTION")
 		}
 		r.Strategy = DefaultStrategy
-		r.Parallelism = c.str("parallelism")
+		r.Parallelism = cmp.Or(c.str("parallelism"), "1")
+		r.FixedParallelism = c.str("parallelism") == "1"
 		r.Delay = c.duration("delay")
 		r.MaxFailureRatio = get[float64](c, "max_failure_ratio")
 	}

@@ -159,7 +159,7 @@ var serviceFunc = &Func{
 				"before sending the stop signal. If there are none, the signal is sent immediately. Uploads, " +
 				"streams and WebSockets that last longer are cut, which the event task.cut reports. Unless you " +
 				"set it or scale to 0, a task without local data that is only scaled away or rebalanced gets up " +
-				"to 1h."},
+				"to 1h, and one that stops at the end of an update gets 5m if it only serves routes and http ports."},
 	}, taskParams...),
 	Elsewhere: elsewhere,
 	Example: `web = service(

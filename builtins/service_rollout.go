@@ -38,6 +38,7 @@ func (c *call) restrictToRollback(given *Value, r *api.RolloutPolicy) {
 	r.After = nil
 	r.Supersede = ""
 	r.Snapshot = nil
+	r.FixedParallelism = false
 	if r.OnFailure == api.OnFailureRollback {
 		if given.isPassed("on_failure") { // otherwise "rollback" is merely the default of rollout()
 			c.errorf("rollback", `a rollback is never rolled back: use on_failure = "pause" or "continue"`)
@@ -63,7 +64,7 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 		Strategy: g.Strategy, ParamsJson: g.ParamsJson, Before: g.Before, After: g.After, Snapshot: g.Snapshot,
 		Parallelism: g.Parallelism, Delay: g.Delay, Order: g.Order, Monitor: g.Monitor, Deadline: g.Deadline,
 		MinAvailable: g.MinAvailable, MaxSurge: g.MaxSurge, MaxFailureRatio: g.MaxFailureRatio,
-		OnFailure: g.OnFailure, Supersede: g.Supersede, Origin: g.Origin,
+		OnFailure: g.OnFailure, Supersede: g.Supersede, Origin: g.Origin, FixedParallelism: g.FixedParallelism,
 	}
 	if name == "rollback" {
 		c.restrictToRollback(v, r)

@@ -72,7 +72,7 @@ func (b *stackBuilder) warnIfNoTraffic(s *api.ServiceSpec) {
 			"distribute", s.Name)
 	case slices.ContainsFunc(s.Ports, http):
 		return // the ingress sees each request, which is all that these strategies need
-	case strategy == "weighted_canary", strategy == "guarded":
+	case strategy == "weighted_canary":
 		b.warn(s.Update.Origin, missing+"its strategy compares how tasks accept connections, and never sees an "+
 			"HTTP error: write port(..., protocol = \"http\") if it serves HTTP", s.Name)
 	case mirrors(s.Update):

@@ -148,6 +148,7 @@ func (e *Engine) control(ctx context.Context, r *loop.Run) error {
 func (e *Engine) newProber() *probe.Asker {
 	return &probe.Asker{
 		Exec: e.dispatcher.ExecInTask, Traffic: e.dispatcher.Traffic, Requests: e.dispatcher.Requests,
+		Node: e.dispatcher.AskWhenConnected,
 		Address: func(ctx context.Context, service string, port uint32) (string, error) {
 			return e.dispatcher.Address(ctx, e.id, service, port)
 		},

@@ -10,7 +10,7 @@ import (
 
 // Library has the modules of @orch//, in the folder lib, and the files that they use, in folders below that.
 //
-//go:embed lib/postgres.star lib/postgres/*.star lib/*/*/Dockerfile lib/*/scripts
+//go:embed lib/automatic.star lib/postgres.star lib/postgres/*.star lib/*/*/Dockerfile lib/*/scripts
 //go:embed lib/database.star lib/mariadb.star lib/presets.star lib/rollout.star lib/scaling.star lib/traffic.star
 var Library embed.FS
 

@@ -1,5 +1,5 @@
-// Package health runs the health checks of tasks. Probe checks once; Run checks
-// repeatedly and reports changes. Neither leaves goroutines behind.
+// Package health runs the health checks of tasks. Probe checks once; Run checks repeatedly and reports changes. Visit
+// sends a rollout's request. None of them leaves goroutines behind.
 package health
 
 import (

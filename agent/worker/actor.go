@@ -25,6 +25,7 @@ type actor struct {
 	logged    logarchive.Task // identifies the task in the log archive
 	sidecars  *sidecars       // nil if it has none
 	deadline  *deadline       // nil if it has none
+	ports     taskPorts
 	// operator passes the one command of a console to run's goroutine; nil for other tasks.
 	operator chan *consoleRequest
 	// hurry cancels unhurried once a later task waits for this one's id. Only the end of its log is archived then.
@@ -94,7 +95,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	w.resolve(t)
 	a := &actor{
 		w: w, t: t, runtime: w.runtimes[t.Spec.Runtime], created: as.CreatedAt.AsTime(), deadline: deadlineOf(as),
-		secrets: task.NewConcealer(as),
+		secrets: task.NewConcealer(as), ports: portsOf(as),
 	}
 	a.logged = logarchive.Task{
 		Key: logarchive.Key{ID: t.ID, Created: a.created.UnixNano()}, Runtime: t.Spec.Runtime,

@@ -105,7 +105,7 @@ const (
 	adopted                   // it was found running, as after a restart of the agent
 )
 
-// reportStarted reports that the task has started and, if it still runs and has no readiness check, that it is ready.
+// reportStarted reports that the task has started and, if it still runs and has nothing to pass, that it is ready.
 func (a *actor) reportStarted(seen task.Observed, from origin) {
 	a.mu.Lock()
 	a.namespace = seen.Namespace
@@ -124,6 +124,9 @@ func (a *actor) reportStarted(seen task.Observed, from origin) {
 		case seen.Phase != task.Running:
 			s.State = api.TaskState_TASK_STATE_STARTING
 			s.Message = "it exited right after it started"
+		case check == nil && !s.Ready && a.watchesPorts(seen) && len(a.ports.awaited) > 0:
+			s.State = api.TaskState_TASK_STATE_STARTING
+			s.Message = notListening(a.ports.awaited)
 		case check == nil:
 			s.State = api.TaskState_TASK_STATE_RUNNING
 			s.Ready = true

@@ -54,6 +54,9 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	defer cancel()
 	m := &monitors{ctx: during, cancel: cancel, failures: make(chan string, maxFailures)}
 	a.startChecks(m, seen)
+	if a.watchesPorts(seen) {
+		m.Go(func() { a.watchPorts(during, seen) })
+	}
 	if wanted, _ := a.revisions(); wanted.ID != "" {
 		m.Go(func() { a.keepReloading(during) })
 	}

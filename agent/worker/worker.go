@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync"
 
 	"orch/agent/backup/freeze"
@@ -57,6 +58,8 @@ type Config struct {
 	ServiceAddress func(service string, port uint32) (address string, ok bool)
 	// FreePorts, if set, is called before a task starts that listens on ports of the host.
 	FreePorts func(context.Context, []*api.HostPort)
+	// Listeners, if set, returns the listening TCP sockets in the network namespace of a task.
+	Listeners func(task.Processes) map[string]netip.AddrPort
 	// AccessLog, if set, passes the requests that routes took on this node to emit. of is the id of a stack or a
 	// service.
 	AccessLog func(ctx context.Context, of string, opt task.LogOptions, emit func(task.Line) error) error

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +50,7 @@ type rig struct {
 	logDir string // of the archive; empty: none
 
 	deadlineDir string
+	listeners   atomic.Pointer[map[string]netip.AddrPort] // of every task
 }
 
 func bubble(t *testing.T, test func(*rig)) {
@@ -56,6 +59,7 @@ func bubble(t *testing.T, test func(*rig)) {
 			T: t, rt: newFake(), guard: &guard{}, known: map[string]*api.TaskStatus{},
 			health: map[string]chan worker.Health{"ready": make(chan worker.Health), "live": make(chan worker.Health)},
 		}
+		r.listen()
 		r.begin()
 		defer func() { r.end() }()
 		test(r)
@@ -82,7 +86,8 @@ func (r *rig) begin() {
 	}
 	r.w = worker.New(worker.Config{
 		Cluster: "c", Runtimes: []worker.Runtime{r.rt}, Checks: checks, Volumes: r.guard, DeadlineDir: r.deadlineDir,
-		Logger: slog.New(slog.DiscardHandler),
+		Logger:    slog.New(slog.DiscardHandler),
+		Listeners: func(task.Processes) map[string]netip.AddrPort { return *r.listeners.Load() },
 		Archive: logarchive.Open(logarchive.Config{
 			Dir: r.logDir, Size: 1 << 20, Logger: slog.Default(),
 			Disk: func() (diskspace.Space, error) { return diskspace.Space{Size: 1 << 30, Free: 1 << 30}, nil },

@@ -961,6 +961,7 @@ type Assignment struct {
 	StopReason    string               `protobuf:"bytes,29,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`    // consoles only: why `desired` is STOP
 	ImageRights   *ImageRights         `protobuf:"bytes,30,opt,name=image_rights,json=imageRights,proto3" json:"image_rights,omitempty"` // unset: it may run any image that its node has
 	FilledFolders []*FilledFolder      `protobuf:"bytes,31,rep,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
+	AwaitedPorts  []uint32             `protobuf:"varint,32,rep,packed,name=awaited_ports,json=awaitedPorts,proto3" json:"awaited_ports,omitempty"` // as in Task
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1201,6 +1202,13 @@ func (x *Assignment) GetImageRights() *ImageRights {
 func (x *Assignment) GetFilledFolders() []*FilledFolder {
 	if x != nil {
 		return x.FilledFolders
+	}
+	return nil
+}
+
+func (x *Assignment) GetAwaitedPorts() []uint32 {
+	if x != nil {
+		return x.AwaitedPorts
 	}
 	return nil
 }
@@ -2446,6 +2454,7 @@ type Ask struct {
 	//	*Ask_RegistryLogin
 	//	*Ask_Tag
 	//	*Ask_History
+	//	*Ask_Visit
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2684,6 +2693,15 @@ func (x *Ask) GetHistory() *HistoryQuery {
 	return nil
 }
 
+func (x *Ask) GetVisit() *VisitQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Visit); ok {
+			return x.Visit
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2772,6 +2790,10 @@ type Ask_History struct {
 	History *HistoryQuery `protobuf:"bytes,22,opt,name=history,proto3,oneof"`
 }
 
+type Ask_Visit struct {
+	Visit *VisitQuery `protobuf:"bytes,23,opt,name=visit,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2813,6 +2835,8 @@ func (*Ask_RegistryLogin) isAsk_What() {}
 func (*Ask_Tag) isAsk_What() {}
 
 func (*Ask_History) isAsk_What() {}
+
+func (*Ask_Visit) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -2859,6 +2883,161 @@ func (x *PortsQuery) GetTask() string {
 	return ""
 }
 
+// VisitQuery has a node send one GET request to one of its tasks.
+type VisitQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Port          uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	Host          string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
+	Path          string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	Headers       map[string]string      `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	TlsName       string                 `protobuf:"bytes,6,opt,name=tls_name,json=tlsName,proto3" json:"tls_name,omitempty"` // the server name for TLS; empty: the task speaks plain HTTP
+	Timeout       *durationpb.Duration   `protobuf:"bytes,7,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VisitQuery) Reset() {
+	*x = VisitQuery{}
+	mi := &file_engine_api_agent_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VisitQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VisitQuery) ProtoMessage() {}
+
+func (x *VisitQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VisitQuery.ProtoReflect.Descriptor instead.
+func (*VisitQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *VisitQuery) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *VisitQuery) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *VisitQuery) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *VisitQuery) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *VisitQuery) GetHeaders() map[string]string {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *VisitQuery) GetTlsName() string {
+	if x != nil {
+		return x.TlsName
+	}
+	return ""
+}
+
+func (x *VisitQuery) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+// VisitResult is what has become of a VisitQuery. No field is set if the task has answered in another protocol, or has
+// announced its maintenance.
+type VisitResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        uint32                 `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
+	Refused       bool                   `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"` // nothing listens on the port
+	Hangs         bool                   `protobuf:"varint,3,opt,name=hangs,proto3" json:"hangs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VisitResult) Reset() {
+	*x = VisitResult{}
+	mi := &file_engine_api_agent_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VisitResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VisitResult) ProtoMessage() {}
+
+func (x *VisitResult) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VisitResult.ProtoReflect.Descriptor instead.
+func (*VisitResult) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *VisitResult) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *VisitResult) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+func (x *VisitResult) GetHangs() bool {
+	if x != nil {
+		return x.Hangs
+	}
+	return false
+}
+
 // WrittenQuery asks whether a folder of a task's container has only files that it was given. A project's folder
 // counts as written if the image has a VOLUME or its working folder there.
 type WrittenQuery struct {
@@ -2872,7 +3051,7 @@ type WrittenQuery struct {
 
 func (x *WrittenQuery) Reset() {
 	*x = WrittenQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +3063,7 @@ func (x *WrittenQuery) String() string {
 func (*WrittenQuery) ProtoMessage() {}
 
 func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +3076,7 @@ func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenQuery.ProtoReflect.Descriptor instead.
 func (*WrittenQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *WrittenQuery) GetTask() string {
@@ -2932,7 +3111,7 @@ type CleanupQuery struct {
 
 func (x *CleanupQuery) Reset() {
 	*x = CleanupQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3123,7 @@ func (x *CleanupQuery) String() string {
 func (*CleanupQuery) ProtoMessage() {}
 
 func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3136,7 @@ func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupQuery.ProtoReflect.Descriptor instead.
 func (*CleanupQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CleanupQuery) GetKeptTasks() []string {
@@ -2978,7 +3157,7 @@ type NodeCleanup struct {
 
 func (x *NodeCleanup) Reset() {
 	*x = NodeCleanup{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3169,7 @@ func (x *NodeCleanup) String() string {
 func (*NodeCleanup) ProtoMessage() {}
 
 func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3182,7 @@ func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCleanup.ProtoReflect.Descriptor instead.
 func (*NodeCleanup) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeCleanup) GetTasks() []string {
@@ -3031,7 +3210,7 @@ type FolderQuery struct {
 
 func (x *FolderQuery) Reset() {
 	*x = FolderQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3043,7 +3222,7 @@ func (x *FolderQuery) String() string {
 func (*FolderQuery) ProtoMessage() {}
 
 func (x *FolderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3056,7 +3235,7 @@ func (x *FolderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderQuery.ProtoReflect.Descriptor instead.
 func (*FolderQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FolderQuery) GetRow() *Volume {
@@ -3088,7 +3267,7 @@ type FolderPreview struct {
 
 func (x *FolderPreview) Reset() {
 	*x = FolderPreview{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3279,7 @@ func (x *FolderPreview) String() string {
 func (*FolderPreview) ProtoMessage() {}
 
 func (x *FolderPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3292,7 @@ func (x *FolderPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPreview.ProtoReflect.Descriptor instead.
 func (*FolderPreview) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FolderPreview) GetHeld() []*StaleFiles {
@@ -3181,13 +3360,14 @@ type Answer struct {
 	RegistryLogin *RegistryLoginCheck    `protobuf:"bytes,19,opt,name=registry_login,json=registryLogin,proto3" json:"registry_login,omitempty"`
 	Tag           *TagAnswer             `protobuf:"bytes,20,opt,name=tag,proto3" json:"tag,omitempty"`
 	History       *NodeHistory           `protobuf:"bytes,21,opt,name=history,proto3" json:"history,omitempty"`
+	Visit         *VisitResult           `protobuf:"bytes,22,opt,name=visit,proto3" json:"visit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3199,7 +3379,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3212,7 +3392,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Answer) GetId() string {
@@ -3362,6 +3542,13 @@ func (x *Answer) GetHistory() *NodeHistory {
 	return nil
 }
 
+func (x *Answer) GetVisit() *VisitResult {
+	if x != nil {
+		return x.Visit
+	}
+	return nil
+}
+
 // AddressQuery returns the address at which processes of the node's host reach a port of a service,
 // once that takes connections.
 type AddressQuery struct {
@@ -3374,7 +3561,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3386,7 +3573,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3399,7 +3586,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -3430,7 +3617,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3442,7 +3629,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3455,7 +3642,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -3511,7 +3698,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3523,7 +3710,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3536,7 +3723,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HostVolume) GetId() string {
@@ -3635,7 +3822,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3834,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3847,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -3691,7 +3878,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3890,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3903,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -3758,7 +3945,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3770,7 +3957,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3783,7 +3970,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -3818,7 +4005,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3830,7 +4017,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3843,7 +4030,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -3923,7 +4110,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4122,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4135,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -4019,7 +4206,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4218,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4231,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -4131,7 +4318,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4143,7 +4330,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4156,7 +4343,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -4208,14 +4395,16 @@ type TrafficCount struct {
 	Abandoned uint64 `protobuf:"varint,6,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
 	// With TrafficQuery.by_task: the requests that began within the window, and a baseline of earlier ones, however old
 	// they are. Older proxies leave it empty.
-	Tasks         []*TaskTraffic `protobuf:"bytes,7,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Tasks []*TaskTraffic `protobuf:"bytes,7,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// With a query for no version: the ports of tasks behind the service's tcp ports that have responded in HTTP.
+	HttpPorts     []uint32 `protobuf:"varint,8,rep,packed,name=http_ports,json=httpPorts,proto3" json:"http_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4416,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4429,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -4292,6 +4481,13 @@ func (x *TrafficCount) GetTasks() []*TaskTraffic {
 	return nil
 }
 
+func (x *TrafficCount) GetHttpPorts() []uint32 {
+	if x != nil {
+		return x.HttpPorts
+	}
+	return nil
+}
+
 // TaskTraffic is the latest requests that one proxy has sent to one task.
 type TaskTraffic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4306,7 +4502,7 @@ type TaskTraffic struct {
 
 func (x *TaskTraffic) Reset() {
 	*x = TaskTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4318,7 +4514,7 @@ func (x *TaskTraffic) String() string {
 func (*TaskTraffic) ProtoMessage() {}
 
 func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4331,7 +4527,7 @@ func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskTraffic.ProtoReflect.Descriptor instead.
 func (*TaskTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskTraffic) GetService() string {
@@ -4386,7 +4582,7 @@ type TrafficSecond struct {
 
 func (x *TrafficSecond) Reset() {
 	*x = TrafficSecond{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4594,7 @@ func (x *TrafficSecond) String() string {
 func (*TrafficSecond) ProtoMessage() {}
 
 func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4607,7 @@ func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSecond.ProtoReflect.Descriptor instead.
 func (*TrafficSecond) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TrafficSecond) GetAgeMs() int64 {
@@ -4476,7 +4672,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +4684,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +4697,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -4538,7 +4734,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4550,7 +4746,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4563,7 +4759,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -4607,7 +4803,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +4815,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4828,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -4675,7 +4871,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4687,7 +4883,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4700,7 +4896,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -4738,7 +4934,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4750,7 +4946,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4763,7 +4959,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -4827,7 +5023,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +5035,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +5048,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -4974,7 +5170,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4986,7 +5182,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4999,7 +5195,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -5086,7 +5282,7 @@ type TaskSpace struct {
 
 func (x *TaskSpace) Reset() {
 	*x = TaskSpace{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5098,7 +5294,7 @@ func (x *TaskSpace) String() string {
 func (*TaskSpace) ProtoMessage() {}
 
 func (x *TaskSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5111,7 +5307,7 @@ func (x *TaskSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpace.ProtoReflect.Descriptor instead.
 func (*TaskSpace) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TaskSpace) GetLayer() uint64 {
@@ -5146,7 +5342,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5158,7 +5354,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5171,7 +5367,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -5216,7 +5412,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5424,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5437,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -5348,7 +5544,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5556,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5569,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -5414,7 +5610,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5426,7 +5622,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5439,7 +5635,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -5469,7 +5665,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5481,7 +5677,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5494,7 +5690,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Finding) GetNode() string {
@@ -5566,7 +5762,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5774,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5787,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TaskFile) GetName() string {
@@ -5686,7 +5882,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5698,7 +5894,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5711,7 +5907,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -5756,7 +5952,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +5964,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +5977,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExecResult) GetId() string {
@@ -5831,7 +6027,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5843,7 +6039,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5856,7 +6052,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -5928,7 +6124,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5940,7 +6136,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5953,7 +6149,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -5996,7 +6192,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6204,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6217,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -6057,7 +6253,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6069,7 +6265,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6082,7 +6278,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -6115,7 +6311,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6323,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6336,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -6164,7 +6360,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6176,7 +6372,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6189,7 +6385,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -6246,7 +6442,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[64]
+	mi := &file_engine_api_agent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6454,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[64]
+	mi := &file_engine_api_agent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6467,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -6310,7 +6506,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[65]
+	mi := &file_engine_api_agent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6322,7 +6518,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[65]
+	mi := &file_engine_api_agent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6335,7 +6531,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{67}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -6403,7 +6599,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\x80\f\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xaf\f\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -6441,7 +6637,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\vstop_reason\x18\x1d \x01(\tB\x04\x88\xb5\x18\fR\n" +
 	"stopReason\x12A\n" +
 	"\fimage_rights\x18\x1e \x01(\v2\x14.orch.v1.ImageRightsB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vimageRights\x12F\n" +
-	"\x0efilled_folders\x18\x1f \x03(\v2\x15.orch.v1.FilledFolderB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rfilledFolders\x1a9\n" +
+	"\x0efilled_folders\x18\x1f \x03(\v2\x15.orch.v1.FilledFolderB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rfilledFolders\x12-\n" +
+	"\rawaited_ports\x18  \x03(\rB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\fawaitedPorts\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -6606,7 +6803,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x93\t\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xc6\t\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -6630,11 +6827,28 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\acleanup\x18\x13 \x01(\v2\x15.orch.v1.CleanupQueryB\x04\x88\xb5\x18\x0eH\x00R\acleanup\x12J\n" +
 	"\x0eregistry_login\x18\x14 \x01(\v2\x1b.orch.v1.RegistryLoginQueryB\x04\x88\xb5\x18\x0eH\x00R\rregistryLogin\x12+\n" +
 	"\x03tag\x18\x15 \x01(\v2\x11.orch.v1.TagQueryB\x04\x88\xb5\x18\x0eH\x00R\x03tag\x127\n" +
-	"\ahistory\x18\x16 \x01(\v2\x15.orch.v1.HistoryQueryB\x04\x88\xb5\x18\x0eH\x00R\ahistoryB\x06\n" +
+	"\ahistory\x18\x16 \x01(\v2\x15.orch.v1.HistoryQueryB\x04\x88\xb5\x18\x0eH\x00R\ahistory\x121\n" +
+	"\x05visit\x18\x17 \x01(\v2\x13.orch.v1.VisitQueryB\x04\x88\xb5\x18\x0fH\x00R\x05visitB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
-	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"\x7f\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"\xce\x02\n" +
+	"\n" +
+	"VisitQuery\x12\x18\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0fR\x04task\x12\x18\n" +
+	"\x04port\x18\x02 \x01(\rB\x04\x88\xb5\x18\x0fR\x04port\x12\x18\n" +
+	"\x04host\x18\x03 \x01(\tB\x04\x88\xb5\x18\x0fR\x04host\x12\x18\n" +
+	"\x04path\x18\x04 \x01(\tB\x04\x88\xb5\x18\x0fR\x04path\x12@\n" +
+	"\aheaders\x18\x05 \x03(\v2 .orch.v1.VisitQuery.HeadersEntryB\x04\x88\xb5\x18\x0fR\aheaders\x12\x1f\n" +
+	"\btls_name\x18\x06 \x01(\tB\x04\x88\xb5\x18\x0fR\atlsName\x129\n" +
+	"\atimeout\x18\a \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\x0fR\atimeout\x1a:\n" +
+	"\fHeadersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
+	"\vVisitResult\x12\x1c\n" +
+	"\x06status\x18\x01 \x01(\rB\x04\x88\xb5\x18\x0fR\x06status\x12\x1e\n" +
+	"\arefused\x18\x02 \x01(\bB\x04\x88\xb5\x18\x0fR\arefused\x12\x1a\n" +
+	"\x05hangs\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0fR\x05hangs\"\x7f\n" +
 	"\fWrittenQuery\x12\x18\n" +
 	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\x12\x18\n" +
 	"\x04path\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04path\x12;\n" +
@@ -6654,7 +6868,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xe1\a\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\x93\b\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6680,7 +6894,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\acleanup\x18\x12 \x01(\v2\x14.orch.v1.NodeCleanupB\x04\x88\xb5\x18\x0eR\acleanup\x12H\n" +
 	"\x0eregistry_login\x18\x13 \x01(\v2\x1b.orch.v1.RegistryLoginCheckB\x04\x88\xb5\x18\x0eR\rregistryLogin\x12*\n" +
 	"\x03tag\x18\x14 \x01(\v2\x12.orch.v1.TagAnswerB\x04\x88\xb5\x18\x0eR\x03tag\x124\n" +
-	"\ahistory\x18\x15 \x01(\v2\x14.orch.v1.NodeHistoryB\x04\x88\xb5\x18\x0eR\ahistory\"<\n" +
+	"\ahistory\x18\x15 \x01(\v2\x14.orch.v1.NodeHistoryB\x04\x88\xb5\x18\x0eR\ahistory\x120\n" +
+	"\x05visit\x18\x16 \x01(\v2\x14.orch.v1.VisitResultB\x04\x88\xb5\x18\x0fR\x05visit\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -6762,7 +6977,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x121\n" +
 	"\x06window\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12 \n" +
 	"\bmirrored\x18\x04 \x01(\bB\x04\x88\xb5\x18\x05R\bmirrored\x12\x1d\n" +
-	"\aby_task\x18\x05 \x01(\bB\x04\x88\xb5\x18\x0eR\x06byTask\"\xf9\x01\n" +
+	"\aby_task\x18\x05 \x01(\bB\x04\x88\xb5\x18\x0eR\x06byTask\"\x9e\x02\n" +
 	"\fTrafficCount\x12\x1a\n" +
 	"\brequests\x18\x01 \x01(\x04R\brequests\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x04R\bfailures\x12\x18\n" +
@@ -6770,7 +6985,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adropped\x18\x04 \x01(\x04B\x04\x88\xb5\x18\x05R\adropped\x12!\n" +
 	"\ttoo_large\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x05R\btooLarge\x12\"\n" +
 	"\tabandoned\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\tabandoned\x120\n" +
-	"\x05tasks\x18\a \x03(\v2\x14.orch.v1.TaskTrafficB\x04\x88\xb5\x18\x0eR\x05tasks\"\xc8\x01\n" +
+	"\x05tasks\x18\a \x03(\v2\x14.orch.v1.TaskTrafficB\x04\x88\xb5\x18\x0eR\x05tasks\x12#\n" +
+	"\n" +
+	"http_ports\x18\b \x03(\rB\x04\x88\xb5\x18\x0fR\thttpPorts\"\xc8\x01\n" +
 	"\vTaskTraffic\x12\x1e\n" +
 	"\aservice\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\aservice\x12\x1e\n" +
 	"\aversion\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\aversion\x12\x18\n" +
@@ -6967,7 +7184,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -6992,266 +7209,273 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Followed)(nil),              // 20: orch.v1.Followed
 	(*Ask)(nil),                   // 21: orch.v1.Ask
 	(*PortsQuery)(nil),            // 22: orch.v1.PortsQuery
-	(*WrittenQuery)(nil),          // 23: orch.v1.WrittenQuery
-	(*CleanupQuery)(nil),          // 24: orch.v1.CleanupQuery
-	(*NodeCleanup)(nil),           // 25: orch.v1.NodeCleanup
-	(*FolderQuery)(nil),           // 26: orch.v1.FolderQuery
-	(*FolderPreview)(nil),         // 27: orch.v1.FolderPreview
-	(*Answer)(nil),                // 28: orch.v1.Answer
-	(*AddressQuery)(nil),          // 29: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 30: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 31: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 32: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 33: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 34: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 35: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 36: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 37: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 38: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 39: orch.v1.TrafficCount
-	(*TaskTraffic)(nil),           // 40: orch.v1.TaskTraffic
-	(*TrafficSecond)(nil),         // 41: orch.v1.TrafficSecond
-	(*UsageQuery)(nil),            // 42: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 43: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 44: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 45: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 46: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 47: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 48: orch.v1.TaskUsage
-	(*TaskSpace)(nil),             // 49: orch.v1.TaskSpace
-	(*NetworkUsage)(nil),          // 50: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 51: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 52: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 53: orch.v1.CheckQuery
-	(*Finding)(nil),               // 54: orch.v1.Finding
-	(*TaskFile)(nil),              // 55: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 56: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 57: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 58: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 59: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 60: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 61: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 62: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 63: orch.v1.LogBatch
-	(*LogLine)(nil),               // 64: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 65: orch.v1.PublishLogsResponse
-	nil,                           // 66: orch.v1.Assignment.LabelsEntry
-	nil,                           // 67: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 68: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 69: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 70: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 71: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 72: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 73: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 74: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 75: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 76: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 77: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 78: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 79: orch.v1.BackupReport
-	(*Wake)(nil),                  // 80: orch.v1.Wake
-	(*TaskStatus)(nil),            // 81: orch.v1.TaskStatus
-	(*Membership)(nil),            // 82: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 83: google.protobuf.Duration
-	(TaskDesired)(0),              // 84: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 85: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 86: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 87: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 88: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 89: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 90: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 91: orch.v1.Tracing
-	(*Maintenance)(nil),           // 92: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 93: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 94: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 95: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 96: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 97: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 98: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 99: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 100: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 101: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 102: orch.v1.LoadQuery
-	(*RegistryLoginQuery)(nil),    // 103: orch.v1.RegistryLoginQuery
-	(*TagQuery)(nil),              // 104: orch.v1.TagQuery
-	(*HistoryQuery)(nil),          // 105: orch.v1.HistoryQuery
-	(*FileRef)(nil),               // 106: orch.v1.FileRef
-	(*Volume)(nil),                // 107: orch.v1.Volume
-	(*StaleFiles)(nil),            // 108: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 109: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 110: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 111: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 112: orch.v1.LoadReport
-	(*Symptom)(nil),               // 113: orch.v1.Symptom
-	(*RegistryLoginCheck)(nil),    // 114: orch.v1.RegistryLoginCheck
-	(*TagAnswer)(nil),             // 115: orch.v1.TagAnswer
-	(*NodeHistory)(nil),           // 116: orch.v1.NodeHistory
-	(*BackupRun)(nil),             // 117: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 118: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 119: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 120: orch.v1.HealthCheck
-	(*DiskPoint)(nil),             // 121: orch.v1.DiskPoint
+	(*VisitQuery)(nil),            // 23: orch.v1.VisitQuery
+	(*VisitResult)(nil),           // 24: orch.v1.VisitResult
+	(*WrittenQuery)(nil),          // 25: orch.v1.WrittenQuery
+	(*CleanupQuery)(nil),          // 26: orch.v1.CleanupQuery
+	(*NodeCleanup)(nil),           // 27: orch.v1.NodeCleanup
+	(*FolderQuery)(nil),           // 28: orch.v1.FolderQuery
+	(*FolderPreview)(nil),         // 29: orch.v1.FolderPreview
+	(*Answer)(nil),                // 30: orch.v1.Answer
+	(*AddressQuery)(nil),          // 31: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 32: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 33: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 34: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 35: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 36: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 37: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 38: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 39: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 40: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 41: orch.v1.TrafficCount
+	(*TaskTraffic)(nil),           // 42: orch.v1.TaskTraffic
+	(*TrafficSecond)(nil),         // 43: orch.v1.TrafficSecond
+	(*UsageQuery)(nil),            // 44: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 45: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 46: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 47: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 48: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 49: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 50: orch.v1.TaskUsage
+	(*TaskSpace)(nil),             // 51: orch.v1.TaskSpace
+	(*NetworkUsage)(nil),          // 52: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 53: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 54: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 55: orch.v1.CheckQuery
+	(*Finding)(nil),               // 56: orch.v1.Finding
+	(*TaskFile)(nil),              // 57: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 58: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 59: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 60: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 61: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 62: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 63: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 64: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 65: orch.v1.LogBatch
+	(*LogLine)(nil),               // 66: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 67: orch.v1.PublishLogsResponse
+	nil,                           // 68: orch.v1.Assignment.LabelsEntry
+	nil,                           // 69: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 70: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 71: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 72: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 73: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 74: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 75: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 76: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 77: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 78: orch.v1.Followed.InFlightEntry
+	nil,                           // 79: orch.v1.VisitQuery.HeadersEntry
+	(*ReportStatus)(nil),          // 80: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 81: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 82: orch.v1.BackupReport
+	(*Wake)(nil),                  // 83: orch.v1.Wake
+	(*TaskStatus)(nil),            // 84: orch.v1.TaskStatus
+	(*Membership)(nil),            // 85: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 86: google.protobuf.Duration
+	(TaskDesired)(0),              // 87: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 88: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 89: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 90: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 91: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 92: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 93: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 94: orch.v1.Tracing
+	(*Maintenance)(nil),           // 95: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 96: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 97: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 98: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 99: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 100: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 101: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 102: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 103: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 104: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 105: orch.v1.LoadQuery
+	(*RegistryLoginQuery)(nil),    // 106: orch.v1.RegistryLoginQuery
+	(*TagQuery)(nil),              // 107: orch.v1.TagQuery
+	(*HistoryQuery)(nil),          // 108: orch.v1.HistoryQuery
+	(*FileRef)(nil),               // 109: orch.v1.FileRef
+	(*Volume)(nil),                // 110: orch.v1.Volume
+	(*StaleFiles)(nil),            // 111: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 112: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 113: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 114: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 115: orch.v1.LoadReport
+	(*Symptom)(nil),               // 116: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 117: orch.v1.RegistryLoginCheck
+	(*TagAnswer)(nil),             // 118: orch.v1.TagAnswer
+	(*NodeHistory)(nil),           // 119: orch.v1.NodeHistory
+	(*BackupRun)(nil),             // 120: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 121: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 122: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 123: orch.v1.HealthCheck
+	(*DiskPoint)(nil),             // 124: orch.v1.DiskPoint
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	77,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	78,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	57,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	80,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	81,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	59,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	20,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	28,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	33,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	79,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	80,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	78,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	81,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	30,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	35,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	82,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	83,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	81,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	84,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	58,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	62,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	60,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	64,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	82,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	56,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	85,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	58,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	21,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	13,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	32,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	34,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	34,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	83,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	36,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	86,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	84,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	85,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	55,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	87,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	88,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	57,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	12,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	86,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	66,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	87,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	88,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	88,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	81,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	67,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	68,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	88,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	83,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	89,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	68,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	90,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	91,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	91,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	84,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	69,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	70,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	91,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	86,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	11,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
 	10,  // 43: orch.v1.Assignment.filled_folders:type_name -> orch.v1.FilledFolder
-	89,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	92,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	18,  // 45: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	19,  // 46: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	17,  // 47: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	16,  // 48: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	15,  // 49: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	90,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	93,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 51: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	14,  // 52: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	91,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	92,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	87,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	69,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	93,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	70,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	71,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	72,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	73,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	94,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	87,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	88,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
-	95,  // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	74,  // 66: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	75,  // 67: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	76,  // 68: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	38,  // 69: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	53,  // 70: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	36,  // 71: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	30,  // 72: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	29,  // 73: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	96,  // 74: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	42,  // 75: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	97,  // 76: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	98,  // 77: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	99,  // 78: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	100, // 79: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	101, // 80: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	102, // 81: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	59,  // 82: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	94,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	95,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	90,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	71,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	96,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	72,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	73,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	74,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	75,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	97,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	90,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	91,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
+	98,  // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	76,  // 66: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	77,  // 67: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	78,  // 68: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	40,  // 69: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	55,  // 70: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	38,  // 71: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	32,  // 72: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	31,  // 73: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	99,  // 74: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	44,  // 75: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	100, // 76: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	101, // 77: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	102, // 78: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	103, // 79: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	104, // 80: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	105, // 81: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	61,  // 82: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
 	22,  // 83: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
-	23,  // 84: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
-	26,  // 85: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
-	24,  // 86: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	103, // 87: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
-	104, // 88: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
-	105, // 89: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
-	106, // 90: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	107, // 91: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	86,  // 92: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	108, // 93: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	39,  // 94: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	54,  // 95: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	37,  // 96: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	31,  // 97: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	47,  // 98: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	109, // 99: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	110, // 100: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	111, // 101: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	112, // 102: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	60,  // 103: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	113, // 104: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	27,  // 105: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	25,  // 106: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	114, // 107: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
-	115, // 108: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
-	116, // 109: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
-	107, // 110: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	88,  // 111: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	107, // 112: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	31,  // 113: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	109, // 114: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	35,  // 115: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	117, // 116: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	118, // 117: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 118: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 119: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	83,  // 120: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	119, // 121: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	120, // 122: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	83,  // 123: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	40,  // 124: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	41,  // 125: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	83,  // 126: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	88,  // 127: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	83,  // 128: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	88,  // 129: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	45,  // 130: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	46,  // 131: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	88,  // 132: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	48,  // 133: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	51,  // 134: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	43,  // 135: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	52,  // 136: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	44,  // 137: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	121, // 138: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
-	50,  // 139: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	43,  // 140: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	49,  // 141: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
-	88,  // 142: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	83,  // 143: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	88,  // 144: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	61,  // 145: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	88,  // 146: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	88,  // 147: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	64,  // 148: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	88,  // 149: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 150: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	63,  // 151: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 152: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	65,  // 153: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	152, // [152:154] is the sub-list for method output_type
-	150, // [150:152] is the sub-list for method input_type
-	150, // [150:150] is the sub-list for extension type_name
-	150, // [150:150] is the sub-list for extension extendee
-	0,   // [0:150] is the sub-list for field type_name
+	25,  // 84: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
+	28,  // 85: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
+	26,  // 86: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
+	106, // 87: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
+	107, // 88: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
+	108, // 89: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
+	23,  // 90: orch.v1.Ask.visit:type_name -> orch.v1.VisitQuery
+	79,  // 91: orch.v1.VisitQuery.headers:type_name -> orch.v1.VisitQuery.HeadersEntry
+	86,  // 92: orch.v1.VisitQuery.timeout:type_name -> google.protobuf.Duration
+	109, // 93: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	110, // 94: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	89,  // 95: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	111, // 96: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	41,  // 97: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	56,  // 98: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	39,  // 99: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	33,  // 100: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	49,  // 101: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	112, // 102: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	113, // 103: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	114, // 104: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	115, // 105: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	62,  // 106: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	116, // 107: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	29,  // 108: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	27,  // 109: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	117, // 110: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	118, // 111: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
+	119, // 112: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
+	24,  // 113: orch.v1.Answer.visit:type_name -> orch.v1.VisitResult
+	110, // 114: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	91,  // 115: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	110, // 116: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	33,  // 117: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	112, // 118: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	37,  // 119: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	120, // 120: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	121, // 121: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 122: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 123: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	86,  // 124: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	122, // 125: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	123, // 126: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	86,  // 127: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	42,  // 128: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	43,  // 129: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	86,  // 130: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	91,  // 131: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	86,  // 132: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	91,  // 133: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	47,  // 134: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	48,  // 135: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	91,  // 136: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	50,  // 137: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	53,  // 138: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	45,  // 139: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	54,  // 140: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	46,  // 141: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	124, // 142: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
+	52,  // 143: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	45,  // 144: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	51,  // 145: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
+	91,  // 146: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	86,  // 147: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	91,  // 148: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	63,  // 149: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	91,  // 150: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	91,  // 151: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	66,  // 152: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	91,  // 153: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 154: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	65,  // 155: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 156: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	67,  // 157: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	156, // [156:158] is the sub-list for method output_type
+	154, // [154:156] is the sub-list for method input_type
+	154, // [154:154] is the sub-list for extension type_name
+	154, // [154:154] is the sub-list for extension extendee
+	0,   // [0:154] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -7324,17 +7548,18 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_RegistryLogin)(nil),
 		(*Ask_Tag)(nil),
 		(*Ask_History)(nil),
+		(*Ask_Visit)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[31].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[49].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[55].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[33].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[51].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   77,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -49,7 +49,11 @@ func (c *TrafficCount) Add(o *TrafficCount) {
 	c.TooLarge += o.GetTooLarge()
 	c.Abandoned += o.GetAbandoned()
 	c.Tasks = append(c.Tasks, o.GetTasks()...)
+	c.HttpPorts = append(c.HttpPorts, o.GetHttpPorts()...)
 	for i := range min(len(o.GetLatency()), len(c.Latency)) {
 		c.Latency[i] += o.Latency[i]
 	}
 }
+
+// EvenShare is the Count of an OpTraffic that gives each task the same share, whatever its version.
+const EvenShare = -1

@@ -19,7 +19,7 @@ func ServedPorts(ports []*PortSpec, routes []*RouteSpec) (all []uint32) {
 	return slices.Compact(all)
 }
 
-// IsForwardedAsTCP reports whether a port is published through the ingress, which only sees its connections.
+// IsForwardedAsTCP reports whether a port is published through the ingress, which forwards its connections as a whole.
 func (p *PortSpec) IsForwardedAsTCP() bool {
 	return p.Publish > 0 && p.Mode != PortHost && p.Protocol == ProtocolTCP
 }

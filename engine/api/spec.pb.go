@@ -2832,8 +2832,10 @@ type RolloutPolicy struct {
 	// Only the task's mounts speak against start-first. The engine keeps this if they all follow folders of a Compose
 	// project, and then sets `order` whenever the tasks are replaced: start-first unless one has written there.
 	OverlapIfUnwritten bool `protobuf:"varint,17,opt,name=overlap_if_unwritten,json=overlapIfUnwritten,proto3" json:"overlap_if_unwritten,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// `parallelism` has the default's value, but was set, so the default strategy doesn't let its batches grow.
+	FixedParallelism bool `protobuf:"varint,18,opt,name=fixed_parallelism,json=fixedParallelism,proto3" json:"fixed_parallelism,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RolloutPolicy) Reset() {
@@ -2981,6 +2983,13 @@ func (x *RolloutPolicy) GetSnapshot() []string {
 func (x *RolloutPolicy) GetOverlapIfUnwritten() bool {
 	if x != nil {
 		return x.OverlapIfUnwritten
+	}
+	return false
+}
+
+func (x *RolloutPolicy) GetFixedParallelism() bool {
+	if x != nil {
+		return x.FixedParallelism
 	}
 	return false
 }
@@ -3208,7 +3217,7 @@ func (x *JobPolicy) GetStopsOnUpdate() bool {
 // `type` selects the fields that are used.
 type Probe struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Type    string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // http | metric | influx | exec | traffic | compare | count
+	Type    string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // http | metric | influx | exec | traffic | compare | count | visit | room
 	Url     string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`   // http: the URL to GET; metric: Prometheus; influx: InfluxDB
 	Status  uint32                 `protobuf:"varint,3,opt,name=status,proto3" json:"status,omitempty"`
 	Query   string                 `protobuf:"bytes,4,opt,name=query,proto3" json:"query,omitempty"` // PromQL, or InfluxQL; traffic: error_rate | requests | p50 | p90 | p99
@@ -5019,7 +5028,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\x04role\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xec\x04\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x9f\x05\n" +
 	"\rRolloutPolicy\x12 \n" +
 	"\vparallelism\x18\x01 \x01(\tR\vparallelism\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12\x14\n" +
@@ -5040,7 +5049,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tsupersede\x18\x0e \x01(\tR\tsupersede\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x12 \n" +
 	"\bsnapshot\x18\x10 \x03(\tB\x04\x88\xb5\x18\vR\bsnapshot\x126\n" +
-	"\x14overlap_if_unwritten\x18\x11 \x01(\bB\x04\x88\xb5\x18\rR\x12overlapIfUnwritten\"\x84\x02\n" +
+	"\x14overlap_if_unwritten\x18\x11 \x01(\bB\x04\x88\xb5\x18\rR\x12overlapIfUnwritten\x121\n" +
+	"\x11fixed_parallelism\x18\x12 \x01(\bB\x04\x88\xb5\x18\x0fR\x10fixedParallelism\"\x84\x02\n" +
 	"\rRestartPolicy\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x126\n" +

@@ -3798,7 +3798,9 @@ type Task struct {
 	// Set for the task of `orch console`. It has a version of its own, and only borrows the name and data of its slot.
 	Console *TaskConsole `protobuf:"bytes,37,opt,name=console,proto3" json:"console,omitempty"`
 	// For each of status.roles, the index of the log entry that first reported it. Apply sets it.
-	RoleSince     map[string]uint64 `protobuf:"bytes,45,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	RoleSince map[string]uint64 `protobuf:"bytes,45,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Without a health check, it is only ready once it listens on these, as the task before it did.
+	AwaitedPorts  []uint32 `protobuf:"varint,46,rep,packed,name=awaited_ports,json=awaitedPorts,proto3" json:"awaited_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4099,6 +4101,13 @@ func (x *Task) GetRoleSince() map[string]uint64 {
 	return nil
 }
 
+func (x *Task) GetAwaitedPorts() []uint32 {
+	if x != nil {
+		return x.AwaitedPorts
+	}
+	return nil
+}
+
 // TaskConsole marks a task that runs an operator's command for as long as a tunnel lasts.
 type TaskConsole struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4382,8 +4391,10 @@ type TaskStatus struct {
 	IgnoredStopSignal bool `protobuf:"varint,29,opt,name=ignored_stop_signal,json=ignoredStopSignal,proto3" json:"ignored_stop_signal,omitempty"`
 	// Set while it waits for a folder of its node that it only reads, as `message` says: the time when that began.
 	FolderMissingSince *timestamppb.Timestamp `protobuf:"bytes,30,opt,name=folder_missing_since,json=folderMissingSince,proto3" json:"folder_missing_since,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The declared TCP ports that a task without a health check has opened while it started, sorted.
+	OpenPorts     []uint32 `protobuf:"varint,31,rep,packed,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
@@ -4622,6 +4633,13 @@ func (x *TaskStatus) GetIgnoredStopSignal() bool {
 func (x *TaskStatus) GetFolderMissingSince() *timestamppb.Timestamp {
 	if x != nil {
 		return x.FolderMissingSince
+	}
+	return nil
+}
+
+func (x *TaskStatus) GetOpenPorts() []uint32 {
+	if x != nil {
+		return x.OpenPorts
 	}
 	return nil
 }
@@ -5104,7 +5122,7 @@ type Op struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Seq   uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	// begin | replace | surge | adopt | drop | wait_healthy | pause | check | analyze | traffic | wait_signal | run |
-	// event | snapshot | holders | watch | succeed | fail
+	// event | snapshot | holders | watch | visit | room | succeed | fail
 	Kind      string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Slots     []string               `protobuf:"bytes,3,rep,name=slots,proto3" json:"slots,omitempty"` // ids; the engine fills in those of a group, and the holders of a role
 	Order     string                 `protobuf:"bytes,4,opt,name=order,proto3" json:"order,omitempty"`
@@ -5117,20 +5135,20 @@ type Op struct {
 	Failed    []string               `protobuf:"bytes,11,rep,name=failed,proto3" json:"failed,omitempty"`                         // slots
 	Policy    string                 `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`                         // fail: rollback | pause | continue
 	Group     string                 `protobuf:"bytes,13,opt,name=group,proto3" json:"group,omitempty"`                           // surge, adopt, drop, wait_healthy
-	Count     int32                  `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`                          // surge: tasks; traffic: percent; analyze: samples; watch: requests that are enough, or 0
+	Count     int32                  `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`                          // surge: tasks; traffic: percent or -1; analyze: samples; watch: enough requests, or 0
 	Timeout   *durationpb.Duration   `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`                       // wait_healthy, wait_signal; unset: default
 	MaxFailed int32                  `protobuf:"varint,16,opt,name=max_failed,json=maxFailed,proto3" json:"max_failed,omitempty"` // wait_healthy ends immediately if more slots fail
 	Probe     *Probe                 `protobuf:"bytes,17,opt,name=probe,proto3" json:"probe,omitempty"`
 	Interval  *durationpb.Duration   `protobuf:"bytes,18,opt,name=interval,proto3" json:"interval,omitempty"`                     // analyze
 	FailLimit int32                  `protobuf:"varint,19,opt,name=fail_limit,json=failLimit,proto3" json:"fail_limit,omitempty"` // analyze: number of bad samples that is tolerated
 	// event: its text; wait_signal: the signal's name; run: the job's; snapshot: the volumes'; holders: the role's, or
-	// empty for the slots to replace last
+	// empty for the slots to replace last; visit: old | new; traffic: "trial" or empty
 	Text     string            `protobuf:"bytes,20,opt,name=text,proto3" json:"text,omitempty"`
 	Origin   string            `protobuf:"bytes,21,opt,name=origin,proto3" json:"origin,omitempty"`                                                                           // "file:line:col" of the call
 	By       string            `protobuf:"bytes,22,opt,name=by,proto3" json:"by,omitempty"`                                                                                   // wait_signal: who sent it
 	Removed  []string          `protobuf:"bytes,23,rep,name=removed,proto3" json:"removed,omitempty"`                                                                         // adopt: slots that the adopted ones replace
-	Samples  []*Sample         `protobuf:"bytes,24,rep,name=samples,proto3" json:"samples,omitempty"`                                                                         // check, analyze; watch: the latest
-	Replicas int32             `protobuf:"varint,25,opt,name=replicas,proto3" json:"replicas,omitempty"`                                                                      // begin: desired number of slots
+	Samples  []*Sample         `protobuf:"bytes,24,rep,name=samples,proto3" json:"samples,omitempty"`                                                                         // check, analyze; watch, visit, wait_healthy with a probe: the latest
+	Replicas int32             `protobuf:"varint,25,opt,name=replicas,proto3" json:"replicas,omitempty"`                                                                      // begin: desired number of slots; room: its result
 	Nodes    []*Node           `protobuf:"bytes,26,rep,name=nodes,proto3" json:"nodes,omitempty"`                                                                             // begin: the slots' nodes, with the fields that batches depend on
 	Places   map[string]string `protobuf:"bytes,27,rep,name=places,proto3" json:"places,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // begin: slot -> node id
 	Engine   bool              `protobuf:"varint,28,opt,name=engine,proto3" json:"engine,omitempty"`                                                                          // the op is the engine's own, not the strategy's
@@ -5431,7 +5449,7 @@ type Sample struct {
 	At     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
 	Ok     bool                   `protobuf:"varint,2,opt,name=ok,proto3" json:"ok,omitempty"`
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Value  *float64               `protobuf:"fixed64,4,opt,name=value,proto3,oneof" json:"value,omitempty"` // the number that the probe measured; only for policies of autoscale
+	Value  *float64               `protobuf:"fixed64,4,opt,name=value,proto3,oneof" json:"value,omitempty"` // the number that the probe measured; only for autoscale and room
 	// What a probe of type count has found: the requests to the new and the old version, and how many of them failed.
 	Requests    uint64 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"`
 	Failures    uint64 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
@@ -5566,9 +5584,10 @@ type WatchProgress struct {
 	Dependency   string                 `protobuf:"bytes,5,opt,name=dependency,proto3" json:"dependency,omitempty"`
 	ExcusedUntil *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=excused_until,json=excusedUntil,proto3" json:"excused_until,omitempty"`
 	// When nodes last failed to report their requests, by id.
-	SilentAt      map[string]*timestamppb.Timestamp `protobuf:"bytes,7,rep,name=silent_at,json=silentAt,proto3" json:"silent_at,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SilentAt       map[string]*timestamppb.Timestamp `protobuf:"bytes,7,rep,name=silent_at,json=silentAt,proto3" json:"silent_at,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	UncountedSince *timestamppb.Timestamp            `protobuf:"bytes,8,opt,name=uncounted_since,json=uncountedSince,proto3" json:"uncounted_since,omitempty"` // wait_healthy: since when all counts have failed
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchProgress) Reset() {
@@ -5646,6 +5665,13 @@ func (x *WatchProgress) GetExcusedUntil() *timestamppb.Timestamp {
 func (x *WatchProgress) GetSilentAt() map[string]*timestamppb.Timestamp {
 	if x != nil {
 		return x.SilentAt
+	}
+	return nil
+}
+
+func (x *WatchProgress) GetUncountedSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UncountedSince
 	}
 	return nil
 }
@@ -7585,7 +7611,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x03run\x18\n" +
 	" \x01(\x04R\x03run\x12\x14\n" +
 	"\x05group\x18\v \x01(\tR\x05group\x12\"\n" +
-	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xff\r\n" +
+	"\tabandoned\x18\f \x01(\tB\x04\x88\xb5\x18\x04R\tabandoned\"\xaa\x0e\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -7635,7 +7661,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\bdeadline\x18$ \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\bdeadline\x124\n" +
 	"\aconsole\x18% \x01(\v2\x14.orch.v1.TaskConsoleB\x04\x88\xb5\x18\fR\aconsole\x12A\n" +
 	"\n" +
-	"role_since\x18- \x03(\v2\x1c.orch.v1.Task.RoleSinceEntryB\x04\x88\xb5\x18\fR\troleSince\x1a<\n" +
+	"role_since\x18- \x03(\v2\x1c.orch.v1.Task.RoleSinceEntryB\x04\x88\xb5\x18\fR\troleSince\x12)\n" +
+	"\rawaited_ports\x18. \x03(\rB\x04\x88\xb5\x18\x0fR\fawaitedPorts\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -7662,7 +7689,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xe6\v\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x8f\f\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -7705,7 +7732,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"staleFiles\x12I\n" +
 	"\runready_since\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\funreadySince\x128\n" +
 	"\x13ignored_stop_signal\x18\x1d \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x11ignoredStopSignal\x12V\n" +
-	"\x14folder_missing_since\x18\x1e \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12folderMissingSince\"\xc5\x01\n" +
+	"\x14folder_missing_since\x18\x1e \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12folderMissingSince\x12'\n" +
+	"\n" +
+	"open_ports\x18\x1f \x03(\rB\b\x88\xb5\x18\x0f\x90\xb5\x18\x01R\topenPorts\"\xc5\x01\n" +
 	"\n" +
 	"StaleFiles\x12 \n" +
 	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +
@@ -7819,7 +7848,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fsilent_nodes\x18\n" +
 	" \x03(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\vsilentNodes\x12 \n" +
 	"\x06served\x18\v \x01(\x04B\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x06servedB\b\n" +
-	"\x06_value\"\x91\x04\n" +
+	"\x06_value\"\xdc\x04\n" +
 	"\rWatchProgress\x12I\n" +
 	"\rrecheck_since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\frecheckSince\x12/\n" +
 	"\x0erecheck_reason\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\rrecheckReason\x12C\n" +
@@ -7830,7 +7859,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"dependency\x18\x05 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
 	"dependency\x12I\n" +
 	"\rexcused_until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\fexcusedUntil\x12K\n" +
-	"\tsilent_at\x18\a \x03(\v2$.orch.v1.WatchProgress.SilentAtEntryB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bsilentAt\x1aW\n" +
+	"\tsilent_at\x18\a \x03(\v2$.orch.v1.WatchProgress.SilentAtEntryB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bsilentAt\x12I\n" +
+	"\x0funcounted_since\x18\b \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0fR\x0euncountedSince\x1aW\n" +
 	"\rSilentAtEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
 	"\x05value\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05value:\x028\x01\"\x99\x05\n" +
@@ -8291,39 +8321,40 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	76,  // 150: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
 	76,  // 151: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
 	75,  // 152: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	76,  // 153: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 154: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	76,  // 155: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 156: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	91,  // 157: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	76,  // 158: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	78,  // 159: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	76,  // 160: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	56,  // 161: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	54,  // 162: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	92,  // 163: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	93,  // 164: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	61,  // 165: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	61,  // 166: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	76,  // 167: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 168: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	60,  // 169: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	61,  // 170: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	76,  // 171: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	55,  // 172: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	76,  // 173: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	76,  // 174: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 175: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	76,  // 176: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	76,  // 177: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	76,  // 178: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	25,  // 179: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	76,  // 180: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	181, // [181:181] is the sub-list for method output_type
-	181, // [181:181] is the sub-list for method input_type
-	181, // [181:181] is the sub-list for extension type_name
-	181, // [181:181] is the sub-list for extension extendee
-	0,   // [0:181] is the sub-list for field type_name
+	76,  // 153: orch.v1.WatchProgress.uncounted_since:type_name -> google.protobuf.Timestamp
+	76,  // 154: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 155: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	76,  // 156: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	50,  // 157: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	91,  // 158: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	76,  // 159: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	78,  // 160: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	76,  // 161: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	56,  // 162: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	54,  // 163: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	92,  // 164: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	93,  // 165: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	61,  // 166: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 167: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	76,  // 168: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 169: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	60,  // 170: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	61,  // 171: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	76,  // 172: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	55,  // 173: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	76,  // 174: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	76,  // 175: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 176: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	76,  // 177: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	76,  // 178: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	76,  // 179: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	25,  // 180: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	76,  // 181: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	182, // [182:182] is the sub-list for method output_type
+	182, // [182:182] is the sub-list for method input_type
+	182, // [182:182] is the sub-list for extension type_name
+	182, // [182:182] is the sub-list for extension extendee
+	0,   // [0:182] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }

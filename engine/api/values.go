@@ -327,6 +327,8 @@ const (
 	ProbeTraffic = "traffic"
 	ProbeCompare = "compare"
 	ProbeCount   = "count" // used by r.watch
+	ProbeVisit   = "visit" // used by r.visit
+	ProbeRoom    = "room"  // used by r.room
 )
 
 // Queries of a traffic probe.
@@ -415,9 +417,20 @@ const (
 	OpSnapshot    = "snapshot"
 	OpHolders     = "holders"
 	OpWatch       = "watch"
+	OpVisit       = "visit"
+	OpRoom        = "room"
 	OpSucceed     = "succeed"
 	OpFail        = "fail"
 )
+
+// The versions that an OpVisit asks, in its Text.
+const (
+	VisitOld = "old"
+	VisitNew = "new"
+)
+
+// Trial is the Text of an OpTraffic during which replaced tasks keep running.
+const Trial = "trial"
 
 // Signals to a rollout. A strategy may wait for other ones.
 const (

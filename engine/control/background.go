@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,6 +74,7 @@ func (calls *backgroundCalls) world() rollout.World {
 	w := rollout.World{Strategy: calls}
 	if calls.asker != nil {
 		w.Prober = calls
+		w.IsObserved = func(string) bool { return true }
 	}
 	return w
 }
@@ -87,9 +89,10 @@ func questionKey(q rollout.Question) string {
 		Kind: last.Kind, Ok: last.Ok, Reason: last.Reason, Failed: last.Failed, Slots: last.Slots,
 		Removed: last.Removed, Replicas: last.Replicas, Nodes: last.Nodes, Places: last.Places,
 	})
+	hasRequests := slices.ContainsFunc(last.Samples, func(s *api.Sample) bool { return s.Requests+s.OldRequests > 0 })
 	// The time tells rollouts with the same id apart, as after a service was removed and declared again.
 	return fmt.Sprint(q.Rollout.CreatedAt.AsTime().UnixNano(), q.Rollout.BundleHash,
-		q.Rollout.Generation, len(q.Journal), lastHash)
+		q.Rollout.Generation, len(q.Journal), lastHash, hasRequests)
 }
 
 // Next implements rollout.Strategy. It returns rollout.ErrPending until the result is there.

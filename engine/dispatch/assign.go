@@ -56,6 +56,7 @@ func (b builder) fullAssignment(t *api.Task) *api.Assignment {
 	if !as.Console {
 		as.Labels = names.FillMap(svc.Spec.Labels)
 		as.Ports = svc.Spec.Ports
+		as.AwaitedPorts = t.AwaitedPorts
 		as.Aliases = svc.Spec.Aliases
 	}
 	as.Run = t.Run

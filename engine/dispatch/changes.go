@@ -29,6 +29,9 @@ func (t *table) markAffectedRows(v state.View, d state.Delta) {
 		if !state.TrafficOf(after).Equal(state.TrafficOf(before)) {
 			t.markServiceOutdated(changed.ServiceId)
 		}
+		if state.TrafficOf(after).Withheld != state.TrafficOf(before).Withheld {
+			t.markTasksOutdated(v, changed.ServiceId)
+		}
 	case *api.Stack:
 		before, after := beforeAndAfter[*api.Stack](d)
 		// Stopping a stack closes its published ports, and taking over another stack's route changes who serves it.
@@ -64,10 +67,15 @@ func (t *table) markRowsOfService(v state.View, id string, before, after *api.Se
 	}
 	// The field Unready in the rows of its tasks depends on this setting.
 	if before.GetSpec().GetServeUnready() != after.GetSpec().GetServeUnready() {
-		for _, task := range v.TasksOf(id) {
-			if state.Listed(task) {
-				t.markOutdated(id, rowKey{taskRow, task.Id})
-			}
+		t.markTasksOutdated(v, id)
+	}
+}
+
+// markTasksOutdated marks the rows of all tasks of a service.
+func (t *table) markTasksOutdated(v state.View, service string) {
+	for _, task := range v.TasksOf(service) {
+		if state.Listed(task) {
+			t.markOutdated(service, rowKey{taskRow, task.Id})
 		}
 	}
 }

@@ -117,6 +117,9 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		return nil
 	}
 	rotation := state.RotationOf(t)
+	if rotation == state.In && v.IsWithheld(t) {
+		rotation = state.Out
+	}
 	task := v.Version(t.ServiceId, t.Version).GetTask()
 	service := t.ServiceId
 	if t.Console != nil { // nodes route its packets, but no name resolves to it

@@ -32,6 +32,12 @@ func (a *playProber) Probe(key string, request rollout.ProbeOf) *api.Sample {
 // nextSample answers a probe of traffic from the simulated load, if there is one. Otherwise it returns the next result
 // in Play.Probes[name], where name is "SERVICE" or "SERVICE:ALERT". The last result repeats.
 func (a *playProber) nextSample(name string, request rollout.ProbeOf) *api.Sample {
+	if request.Memory != nil {
+		return &api.Sample{Ok: true} // simulated tasks use no memory
+	}
+	if request.Visit != nil {
+		return a.sampleVisit(request.Visit)
+	}
 	if measured := a.meters.sample(a.world, request, a.play.Measure); measured != nil {
 		return measured
 	}
@@ -44,4 +50,17 @@ func (a *playProber) nextSample(name string, request rollout.ProbeOf) *api.Sampl
 		return &api.Sample{Ok: true, Reason: "supposed to be good"}
 	}
 	return &api.Sample{Reason: rollout.ProbeText(request.Probe) + " is supposed to be bad"}
+}
+
+// sampleVisit answers a visit, which only fails in a task that fails all requests.
+func (a *playProber) sampleVisit(visit *rollout.Visit) *api.Sample {
+	var results []*api.VisitResult
+	for _, q := range visit.Requests {
+		result := &api.VisitResult{Status: 200}
+		if a.world.fate(a.world.State.View().Task(q.Task)).Failed == 1 {
+			result.Status = 500
+		}
+		results = append(results, result)
+	}
+	return rollout.JudgeVisit(visit.Requests, results)
 }

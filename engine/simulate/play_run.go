@@ -79,6 +79,7 @@ func newPlayRun(p *Play, steady *World) *playRun {
 	r.meters = newMeters(p, w, r.started)
 	r.prober = newPlayProber(p, w, r.meters)
 	w.Prober = r.prober
+	w.IsObserved = r.meters.has
 	return r
 }
 

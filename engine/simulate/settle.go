@@ -101,7 +101,8 @@ func (w *World) controlWorld() control.World {
 	if w.Followed != nil {
 		followed = w.Followed()
 	}
-	return control.World{World: rollout.World{Strategy: w.Strategy, Prober: w.Prober}, Followed: followed}
+	asked := rollout.World{Strategy: w.Strategy, Prober: w.Prober, IsObserved: w.IsObserved}
+	return control.World{World: asked, Followed: followed}
 }
 
 func (w *World) services() []string {

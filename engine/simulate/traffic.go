@@ -54,7 +54,7 @@ func flows(v state.View, svc *api.Service, fate func(*api.Task) Fate) (all []flo
 	split := state.TrafficOf(r)
 	var steered, others []*api.Task // steered are the tasks of the new version, if it has a percentage
 	for _, t := range v.TasksOf(svc.Id) {
-		if !getsRequests(v, t) {
+		if !getsRequests(v, t) || v.IsWithheld(t) {
 			continue
 		}
 		if split.Steered && t.Version == r.ToVersion {
@@ -145,6 +145,12 @@ func newMeters(p *Play, w *World, started time.Time) meters {
 	var sinceEver time.Time
 	all.note(w, p.After.Spec.Name, sinceEver)
 	return all
+}
+
+// has reports whether a service, given by id, has a meter.
+func (all meters) has(service string) bool {
+	_, name := spec.SplitServiceID(service)
+	return all[name] != nil
 }
 
 // note records that the requests to a stack's services have been spread as they are now since a time.

@@ -24,6 +24,8 @@ type World struct {
 	Strategy rollout.Strategy
 	Prober   rollout.Prober
 	Now      time.Time
+	// IsObserved is as in rollout.World.
+	IsObserved func(service string) bool
 	// Choose returns the services that a pass plans for; nil: all of them.
 	Choose func(state.View, time.Time) []string
 	// NextWake goes with Choose. It returns when the next pass is due, also for the services that weren't chosen.

@@ -15,6 +15,10 @@ import (
 // Each task has an address in each of its networks, and each service has a virtual one that leads to its tasks. There
 // is no list of free addresses: an address is taken while a stored row has it (addressesOf), so nothing has to free it.
 
+// firstUsable is the offset of a subnet's first address for tasks. 0 is the network itself, and 1 is the gateway that
+// every host has.
+const firstUsable = 2
+
 // allocateAddress allocates the next free address of a network, or returns "" if none is left. It also returns "" for
 // an external network, which has no row. The address only counts as taken once the caller has stored it in a row.
 func (w *writer) allocateAddress(id string) string {
@@ -38,7 +42,6 @@ func (w *writer) allocateAddress(id string) string {
 // freeOffset returns the offset in its subnet of a network's next free address, or 0 if none is left. The search starts
 // after the address that was allocated last, so that addresses are reused as late as possible.
 func (v View) freeOffset(n *api.Network) uint32 {
-	const firstUsable = 2 // 0 is the network itself, and 1 is the gateway that every host has
 	subnet := netip.MustParsePrefix(n.Subnet)
 	size := 1 << (32 - subnet.Bits())
 	broadcast := size - 1
@@ -53,6 +56,23 @@ func (v View) freeOffset(n *api.Network) uint32 {
 		}
 	}
 	return 0
+}
+
+// FreeAddresses returns how many more tasks a network has addresses for, but at most limit. An external one has enough.
+func (v View) FreeAddresses(network string, limit int) int {
+	n := v.Network(network)
+	if n == nil {
+		return limit
+	}
+	subnet := netip.MustParsePrefix(n.Subnet)
+	broadcast := 1<<(32-subnet.Bits()) - 1
+	free := 0
+	for offset := firstUsable; offset < broadcast && free < limit; offset++ {
+		if !v.isAddressTaken(n.Id, nthAddress(subnet, offset).String()) {
+			free++
+		}
+	}
+	return free
 }
 
 // isAddressTaken reports whether a live task or a service has an address of a network.

@@ -60,6 +60,7 @@ func (v View) hasNeverStarted(svc *api.Service) bool {
 // replaceRollout supersedes the previous rollout of a service, which may be nil, and returns the id of the new one.
 func (w *writer) replaceRollout(d declaredService, svc *api.Service, previous *api.Rollout) (id string) {
 	w.stopCanaries(svc, previous)
+	w.cancelTrial(previous)
 	w.supersedeRollout(svc, phrase.NewerRelease)
 	return w.addRollout(d, w.rollbackTarget(d, svc, previous))
 }
@@ -84,7 +85,7 @@ func (w *writer) addRollout(d declaredService, from releasedSpec) (id string) {
 		Id: RolloutID(d.id(), number), ServiceId: d.id(), CreatedAt: w.now, Phase: api.PhaseForward,
 		From: from.spec, FromVersion: from.version, FromRelease: from.release,
 		To: d.spec, ToVersion: d.version, Release: d.release.Number,
-		Policy: d.spec.Update, BundleHash: d.release.BundleHash, ParamsJson: d.release.ParamsJson, ApiVersion: 1,
+		Policy: w.updatePolicy(d), BundleHash: d.release.BundleHash, ParamsJson: d.release.ParamsJson, ApiVersion: 1,
 	}
 	if len(d.spec.Update.GetSnapshot()) > 0 {
 		rollout.ApiVersion = 2 // engines that don't know snapshots must refuse it; see rollout.APIVersion

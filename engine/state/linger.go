@@ -5,8 +5,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// A task that was scaled away or has moved may linger: it continues to drain after its DrainEnd, until something needs
-// it gone.
+// A task that was scaled away, moved or updated may linger: it continues to drain after its DrainEnd, until something
+// needs it gone.
 
 // IsScaledAway reports whether a task is stopping because its slot is no longer wanted.
 func IsScaledAway(t *api.Task) bool {
@@ -16,8 +16,11 @@ func IsScaledAway(t *api.Task) bool {
 // IsLingering reports whether a task is draining beyond its DrainEnd. Nothing may wait for it: others either ignore it
 // or end its drain.
 func IsLingering(t *api.Task) bool {
-	code := t.GetWait().GetReasonPhrase().GetCode()
-	return Live(t) && (code == phrase.Lingers.Code || code == phrase.LingersAfterMove.Code)
+	switch t.GetWait().GetReasonPhrase().GetCode() {
+	case phrase.Lingers.Code, phrase.LingersAfterMove.Code, phrase.LingersAfterUpdate.Code:
+		return Live(t)
+	}
+	return false
 }
 
 // IsSpare reports whether a release has scaled a task away, but lets it serve until the new version has succeeded. Like

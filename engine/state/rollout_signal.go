@@ -75,6 +75,7 @@ func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRo
 	if w.resumesInPlace(r) {
 		dropOpenOp(r)
 	} else {
+		w.cancelTrial(r)
 		startOver(r)
 	}
 	// A rollout that is rolling back, or has given that up (Kept), keeps its reason.
@@ -111,6 +112,7 @@ func (w *writer) retryRollout(svc *api.Service, r *api.Rollout, s *api.SignalRol
 	if release.Phase == api.PhaseRollback && release.Outcome == "" {
 		return cannot(s, fmt.Sprintf("release %d is being rolled back", release.Number))
 	}
+	w.cancelTrial(r)
 	startOver(r)
 	r.Phase = api.PhaseForward // Plain and Kept stay, so such a rollout still runs without a strategy
 	r.Reason, r.ReasonPhrase = "", nil

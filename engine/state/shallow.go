@@ -23,7 +23,7 @@ func shallowTask(t *api.Task) *api.Task {
 		Revision: t.Revision, StopReasonPhrase: t.StopReasonPhrase, MovePhrase: t.MovePhrase,
 		HoldWhyPhrase: t.HoldWhyPhrase, NotePhrase: t.NotePhrase, Generations: t.Generations, Console: t.Console,
 		Operation: t.Operation, MoveAttempt: t.MoveAttempt, Retried: t.Retried, Cut: t.Cut, Deadline: t.Deadline,
-		RoleSince: t.RoleSince,
+		RoleSince: t.RoleSince, AwaitedPorts: t.AwaitedPorts,
 	}
 }
 

@@ -149,7 +149,7 @@ func (s service) obstacleOfOp(r *api.Rollout, op *api.Op) fact {
 		return s.obstacleOfSnapshots(r)
 	case api.OpBegin:
 		return fact{} // it only waits for the leader to create and remove slots
-	case api.OpPause, api.OpCheck, api.OpAnalyze, api.OpWatch, api.OpWaitSignal:
+	case api.OpPause, api.OpCheck, api.OpAnalyze, api.OpWatch, api.OpVisit, api.OpRoom, api.OpWaitSignal:
 		return fact{} // they end by time, by a result or by a signal, whatever the tasks do
 	case api.OpReplace, api.OpAdopt, api.OpDrop, api.OpTraffic, api.OpEvent, api.OpHolders, api.OpSucceed, api.OpFail:
 		return fact{} // they end in the entry that begins them

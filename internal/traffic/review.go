@@ -16,8 +16,8 @@ const reviewMargin = 0.05
 // requests that count. The finding is api.FindingBroken, api.FindingWorse or empty.
 func Review(newVersion, oldVersion Version) Verdict {
 	question := Question{Method: WithBaseline, Margin: reviewMargin}
-	current := newVersion.seenByClients()
-	verdict := Judge(question, current, oldVersion.seenByClients().withoutPastOutage())
+	current := newVersion.SeenByClients()
+	verdict := Judge(question, current, oldVersion.SeenByClients().withoutPastOutage())
 	// After a long and flawless baseline, two failures are beyond chance. They still aren't worth a permanent mark.
 	isTooFew := verdict.New.Failures() < minFailures
 	if !verdict.IsBad() || isTooFew || current.hasHadOneBurst() {
@@ -78,13 +78,13 @@ func (v Version) FailuresEndedAt() (at time.Time, haveEnded bool) {
 
 // IsWarmingUp reports whether a version's first request is so recent that its failures may be a single burst.
 func (v Version) IsWarmingUp(now time.Time) bool {
-	requests := v.seenByClients().Timeline()
+	requests := v.SeenByClients().Timeline()
 	return len(requests) > 0 && now.Sub(requests[0].At) < burstTime
 }
 
 // FailsLately reports whether a version is broken by its latest requests alone, and returns them.
 func (v Version) FailsLately(oldVersion Version) (latest Tally, fails bool) {
-	requests := v.seenByClients().Timeline()
+	requests := v.SeenByClients().Timeline()
 	if len(requests) == 0 {
 		return Tally{}, false
 	}
@@ -99,7 +99,7 @@ func (v Version) FailsLately(oldVersion Version) (latest Tally, fails bool) {
 
 // ServesLately reports whether a version has served most of its last few clients.
 func (v Version) ServesLately() bool {
-	latest := v.seenByClients().Timeline().last(minFailures).Sum()
+	latest := v.SeenByClients().Timeline().last(minFailures).Sum()
 	return 2*latest.Failures() < latest.Decided()
 }
 
@@ -116,7 +116,8 @@ func (v Version) edited(edit func(Moment) Tally) Version {
 	return out
 }
 
-func (v Version) seenByClients() Version {
+// SeenByClients returns a copy without the refused attempts, which no client has noticed.
+func (v Version) SeenByClients() Version {
 	return v.edited(func(m Moment) Tally {
 		m.Refused = 0
 		return m.Tally

@@ -202,10 +202,12 @@ func paramValues(o Options) (map[string]starlark.Value, error) {
 // with another version of the library takes over. Bundles from before there were
 // strategies stay as they are; engines use their own library for them.
 func (e *evaluation) includeLibrary() error {
-	for _, function := range []string{builtins.DefaultStrategy, spec.ByRequests} {
+	for _, function := range []string{spec.Rolling, spec.Automatic, spec.ByRequests} {
 		uses := func(s *api.ServiceSpec) bool {
-			isStrategy := s.Mode != api.ModeJob && s.Update.GetStrategy() == function
-			return isStrategy || s.Autoscale.GetPolicy() == function
+			if function == spec.ByRequests {
+				return s.Autoscale.GetPolicy() == function
+			}
+			return s.Mode != api.ModeJob && spec.HasDefaultStrategy(s.Update)
 		}
 		if slices.ContainsFunc(e.run.Spec.GetServices(), uses) {
 			id, _, _ := cutStrategy(function)

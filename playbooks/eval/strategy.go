@@ -197,9 +197,11 @@ func argumentsOf(p *api.RolloutPolicy) ([]starlark.Tuple, error) {
 			name, _ := starlark.AsString(k)
 			give(name, x)
 		}
-	case strategyOf(p) == rollout.Library:
+	case spec.HasDefaultStrategy(p):
 		parallelism, err := builtins.AsParam("int", starlark.String(p.GetParallelism()))
 		switch {
+		case spec.LetsBatchesGrow(p):
+			give("parallelism", starlark.None)
 		case p.GetParallelism() == "0": // all at once, as in Docker
 			text("parallelism", "100%")
 		case err == nil:

@@ -8,8 +8,6 @@ All previews use the wildcard's certificate. A public CA issues it only if the c
 try this without, add --set tls=internal to each command.
 """
 
-load("@orch//traffic.star", "guarded")
-
 pr = param("pr", default = 0, min = 0, doc = "number of the pull request; 0 deploys the wildcard")
 domain = param("domain", default = "preview.example.com", doc = "domain whose subdomains all point to the cluster")
 tls = param("tls", default = "acme", choices = ["acme", "internal"], doc = "who issues the certificate")
@@ -24,13 +22,12 @@ def web(image, routes, mounts = []):
         mounts = mounts,
         health = health.http("/", port = 80),
         resources = resources(memory = "64Mi", memory_limit = "64Mi"),
-        update = rollout(strategy = guarded),
     )
 
 def preview():
     host = "pr-%d.%s" % (pr, domain)
 
-    # The volume goes to the trash with the stack. It is shared because guarded runs two versions at once.
+    # The volume goes to the trash with the stack. It is shared so that two versions can run at once.
     uploads = mount(volume("uploads", shared = True), "/uploads")
     stack("shop-pr-%d" % pr, services = [web(image, [route(host, tls = tls)], [uploads])], ttl = "72h")
 

@@ -6,7 +6,6 @@ Add a backup target named offsite first. Open the site right away: whoever does 
 """
 
 load("@orch//mariadb.star", "mariadb")
-load("@orch//traffic.star", "guarded")
 
 PHP = "upload_max_filesize = 64M\npost_max_size = 64M\n"
 
@@ -39,7 +38,6 @@ web = service(
     health = up,
     configs = [limits],
     depends_on = [db.ready],
-    update = rollout(strategy = guarded),  # both versions run on the same files, and a failing one is rolled back
     **site
 )
 cron = job("cron", command = ["php", "wp-cron.php"], user = "www-data", schedule = "*/5 * * * *", **site)

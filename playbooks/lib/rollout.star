@@ -18,7 +18,7 @@ def rolling(
         monitor = "10s",
         max_failure_ratio = 0.0,
         on_failure = "rollback"):
-    """Replaces the tasks in batches. This is the default strategy.
+    """Replaces the tasks in batches, and only watches their health.
 
     A task that is the only one with a role comes last, and one whose role has single = True last of all.
 

@@ -111,9 +111,8 @@ def test_guarded_names_a_wrong_parameter_before_it_begins(t):
         s = guard(t, 50, how)
         t.eq((s.reason("web"), steps(s)), (want, []))
 
-def test_guarded_warns_that_connections_show_no_errors(t):
-    params = {"strategy": "guarded", "protocol": "tcp"}
-    t.contains(t.plan("testdata/traffic.star", params).warnings[0], "never sees an HTTP error")
+def test_guarded_warns_if_it_sees_no_requests(t):
+    t.eq(t.plan("testdata/traffic.star", {"strategy": "guarded", "protocol": "tcp"}).warnings, [])
     t.contains(t.plan("testdata/traffic.star", {"strategy": "guarded", "port": 0}).warnings[0], "publishes no port")
 
 def test_guarded_survives_its_leaders(t):

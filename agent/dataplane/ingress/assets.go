@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"time"
 
 	"orch/engine/api"
 )
@@ -16,6 +17,9 @@ import (
 
 // maxSearchAttempts is how many further tasks may get a request for an asset.
 const maxSearchAttempts = 3
+
+// searchAfterSwitch is for how long any path is searched for once the new version has all requests.
+const searchAfterSwitch = 10 * time.Second
 
 // assetRequest is a request's part in the search. The zero value is a request for something else.
 type assetRequest struct {
@@ -39,7 +43,7 @@ func (a assetRequest) withholds(status int) bool {
 
 // assetRequestOf returns the part of a request, whose target is still as the client has sent it.
 func (r *route) assetRequestOf(q *incoming) assetRequest {
-	if !r.rule.IsAsset(q.target) {
+	if !r.mayBeAsset(q.target) {
 		return assetRequest{}
 	}
 	onlyReads := string(q.method) == http.MethodGet || string(q.method) == http.MethodHead
@@ -47,6 +51,15 @@ func (r *route) assetRequestOf(q *incoming) assetRequest {
 		return assetRequest{}
 	}
 	return assetRequest{stage: firstAttempt, client: r.from.address}
+}
+
+// mayBeAsset reports whether another version may have a file that one lacks. Unless the rule names the path of its
+// assets, any file may.
+func (r *route) mayBeAsset(target []byte) bool {
+	if r.rule != nil && r.rule.Assets != "" {
+		return r.rule.IsAsset(target)
+	}
+	return r.backend.hasVersions.Load()
 }
 
 // searchAttempt is a request for an asset that has a response.
@@ -146,6 +159,9 @@ func hasAsset(status int) bool {
 func (b *backend) hasOtherVersion(version string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if !b.searchesEnd.IsZero() && time.Now().After(b.searchesEnd) {
+		return false
+	}
 	return slices.ContainsFunc(b.assetTargets, func(t *api.Target) bool { return t.Version != version })
 }
 
@@ -170,10 +186,31 @@ func (b *backend) pickForSearch(s *search) (best *api.Target) {
 	return best
 }
 
+// setAssetTargets decides whom a route's searches may ask, and until when; b.mu is held.
+func (b *backend) setAssetTargets(r *api.Route) {
+	b.assetTargets = assetTargetsOf(r)
+	b.hasVersions.Store(hasSeveralVersions(b.assetTargets))
+	// Old tasks may stand by for hours, and mustn't serve every page that the new version has removed meanwhile.
+	isStandingBy := r.Rule.GetAssets() == "" && r.Steered && r.NewPercent == 100
+	if !isStandingBy {
+		b.searchesEnd = time.Time{}
+	} else if b.searchesEnd.IsZero() {
+		b.searchesEnd = time.Now().Add(searchAfterSwitch)
+	}
+}
+
 // assetTargetsOf returns the targets that a route's searches may ask.
 func assetTargetsOf(r *api.Route) []*api.Target {
-	if r.Rule.GetAssets() == "" {
+	if r.Rule.GetAssets() != "" {
+		return slices.Concat(r.Targets, r.DrainingTargets)
+	}
+	// Any path may be searched for, so a version that gets no clients must not give its pages away.
+	if r.Steered && r.NewPercent == 0 {
 		return nil
 	}
-	return slices.Concat(r.Targets, r.DrainingTargets)
+	return r.Targets
+}
+
+func hasSeveralVersions(targets []*api.Target) bool {
+	return slices.ContainsFunc(targets, func(t *api.Target) bool { return t.Version != targets[0].Version })
 }

@@ -95,6 +95,21 @@ func TestAnAssetIsAskedOfTheOtherVersion(t *testing.T) {
 	})
 }
 
+func TestAnyPathIsAskedOfAVersionThatHasClients(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, client2, task2 bool) {
+		s := newUpdatedSite(t, client2, task2, func(_ *updatedSite, r *api.Route) {
+			r.Rule.Assets, r.NewPercent = "", 50
+		})
+		for range 4 {
+			s.get("/shop/new.js", "200 script of new")
+			s.get("/shop/old.js", "200 script of old")
+		}
+		s = newUpdatedSite(t, client2, task2, func(_ *updatedSite, r *api.Route) { r.Rule.Assets = "" })
+		s.get("/shop/new.js", "404 not in old")
+		require.Zero(t, s.newRequests.Load())
+	})
+}
+
 func TestAnAssetIsAskedOfADrainingTask(t *testing.T) {
 	eachProtocol(t, func(t *testing.T, client2, task2 bool) {
 		s := newUpdatedSite(t, client2, task2, func(s *updatedSite, r *api.Route) {

@@ -55,16 +55,19 @@ type backend struct {
 	taskTLS  atomic.Pointer[taskTLS]  // nil: tasks are reached without TLS
 	meter    atomic.Pointer[meter]    // nil: the load isn't counted
 	forRole  atomic.Bool              // the port has a role, see role.go
+	httpPort atomic.Uint32            // tcp: the port of the tasks if it has responded in HTTP, see sniff.go
 	gauges   *gauges                  // of the publisher
 
 	vainSearches vainSearches // for assets
+	hasVersions  atomic.Bool  // assetTargets has tasks of several
 
 	mu                sync.Mutex
 	service           string
 	wokeAt            time.Time // when a service with autoscale got its first target
 	downSince         time.Time // zero while there are targets, or the service is meant to have none
 	targets           []*api.Target
-	assetTargets      []*api.Target     // the targets and the draining tasks; nil unless the rule has assets
+	assetTargets      []*api.Target     // that a search for an asset may ask
+	searchesEnd       time.Time         // zero: searches for assets go on for as long as there are several versions
 	counts            map[string]int    // connections, or requests, by task
 	tenures           map[string]tenure // by task
 	rotation          *rotation         // is replaced when the targets or their shares change
@@ -83,6 +86,9 @@ func (b *backend) set(r *api.Route) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.isUnpublished = false
+	if b.service != r.Service {
+		b.httpPort.Store(0)
+	}
 	b.service = r.Service
 	b.usesProxyProtocol = r.ProxyProtocol
 	b.setShares(r.Steered, int(r.NewPercent))
@@ -102,7 +108,7 @@ func (b *backend) set(r *api.Route) {
 	}
 	b.setTenures(r)
 	b.setTargets(r.Targets)
-	b.assetTargets = assetTargetsOf(r)
+	b.setAssetTargets(r)
 }
 
 // sendsAddress reports whether tasks get the client's address by the PROXY protocol.

@@ -25,11 +25,15 @@ const (
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }}
 
 // copyBothWays copies in both directions, and counts the bytes to each side. It passes on the end of each direction, so
-// that half-closed connections work.
-func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter) {
+// that half-closed connections work. tap may be nil, and must be safe for concurrent use.
+func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap pump.Tap) {
 	var both sync.WaitGroup
-	oneWay := func(to, from net.Conn, count *byteCounter) {
-		if err := copyConn(to, from, count); err != nil {
+	oneWay := func(to, from net.Conn, sender pump.Peer, count *byteCounter) {
+		writer := to
+		if tap != nil {
+			writer = tappedConn{to, tap, sender}
+		}
+		if err := copyConn(writer, from, count); err != nil {
 			// If the task's node has gone, the client must not take that for the task's own end of the stream.
 			if relayed, ok := server.(interface{ IsLost() bool }); ok && relayed.IsLost() {
 				resetOnClose(client)
@@ -38,13 +42,28 @@ func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter) {
 			from.Close()
 			return
 		}
+		if tap != nil {
+			tap.End(sender)
+		}
 		if half, ok := to.(interface{ CloseWrite() error }); ok {
 			half.CloseWrite()
 		}
 	}
-	both.Go(func() { oneWay(client, server, toClient) })
-	oneWay(server, client, toServer)
+	both.Go(func() { oneWay(client, server, pump.FromServer, toClient) })
+	oneWay(server, client, pump.FromClient, toServer)
 	both.Wait()
+}
+
+// tappedConn shows a tap what a peer sends to a connection.
+type tappedConn struct {
+	net.Conn
+	tap    pump.Tap
+	sender pump.Peer
+}
+
+func (c tappedConn) Write(b []byte) (int, error) {
+	c.tap.Read(c.sender, b)
+	return c.Conn.Write(b)
 }
 
 // resetOnClose makes Close reset a socket, so that its peer can't take a broken stream for a complete one.

@@ -160,8 +160,21 @@ func (c *counters) sum(key countKey, now time.Time, window time.Duration) *api.T
 func (p *Publisher) Traffic(q *api.TrafficQuery) *api.TrafficCount {
 	now := time.Now()
 	count := p.counters.sum(countKey{q.Service, q.Version, q.Mirrored}, now, q.Window.AsDuration())
+	if q.Version == "" {
+		count.HttpPorts = p.httpPorts(q.Service)
+	}
 	if q.ByTask && !q.Mirrored {
 		count.Tasks = p.ledger.Report(q.Service, q.Version, q.Window.AsDuration(), now)
 	}
 	return count
+}
+
+// httpPorts returns the ports of a service's tasks that have responded in HTTP on a tcp port.
+func (p *Publisher) httpPorts(service string) (ports []uint32) {
+	p.eachBackend(func(b *backend) {
+		if port := b.httpPort.Load(); port != 0 && b.key(&api.Target{}).service == service {
+			ports = append(ports, port)
+		}
+	})
+	return ports
 }

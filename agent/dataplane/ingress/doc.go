@@ -10,7 +10,7 @@
 //   - A request is held while it waits for a target. It is safe if it may be sent twice.
 //   - A target is suspect if its node's heartbeats are missing.
 //   - A copy is a mirrored request, which the new version gets in addition. Its response is discarded.
-//   - An asset is a file below a rule's path for assets. A search asks the other versions for one that a task lacks.
+//   - An asset is a file that only one version may have. A search asks the other versions for one that a task lacks.
 //   - A port has a role if it only leads to tasks in that role, such as a database's primary.
 //   - The head of a message is its first line and its header fields.
 //   - A refusal is any response that the node sends in place of a task, even a redirect. A failure is a task's fault.

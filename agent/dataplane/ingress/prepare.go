@@ -50,8 +50,8 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 	if refused != nil {
 		return to, refused
 	}
+	to.asset = to.assetRequestOf(q)
 	if to.rule != nil {
-		to.asset = to.assetRequestOf(q)
 		target, ok := to.rule.Strip(q.target)
 		if !ok {
 			return to, errPath

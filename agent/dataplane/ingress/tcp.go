@@ -35,7 +35,8 @@ func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Rout
 	c := &tcpCall{ctx: conns, backend: f.backend, work: f.work, start: time.Now()}
 	c.target = f.pick(&c.retries)
 	c.visit = f.meter.Load().arrive()
-	r := pump.Route{Call: c}
+	c.sniffer = &sniffer{call: c}
+	r := pump.Route{Call: c, Tap: c.sniffer}
 	needsGoroutine := c.target == nil || f.isRelayed(c.target) || f.forRole.Load()
 	if needsGoroutine {
 		return r // without a server, the pump calls Divert
@@ -64,6 +65,7 @@ type tcpCall struct {
 	visit   visit
 	retries retryState
 	account account
+	sniffer *sniffer // nil for a TLS connection that is passed through
 
 	isPumpDialing bool // the pump has yet to report the outcome of the first attempt
 }
@@ -79,6 +81,9 @@ func (c *tcpCall) Connected() {
 func (c *tcpCall) Ended() {
 	if c.isPumpDialing {
 		c.account.withdraw()
+	}
+	if c.sniffer != nil {
+		c.sniffer.close()
 	}
 	c.release()
 	c.visit.end()
@@ -102,6 +107,7 @@ func (c *tcpCall) Divert(client *pump.Conn, read []byte, err error) {
 	}
 	go c.serve(client, client.RemoteAddr(), func(task net.Conn) (err error) {
 		if len(read) > 0 {
+			c.sniffer.Read(pump.FromClient, read)
 			_, err = task.Write(read)
 		}
 		return err
@@ -149,11 +155,15 @@ func (c *tcpCall) serve(client net.Conn, from net.Addr, start func(task net.Conn
 	if start(server) != nil {
 		return
 	}
+	var tap pump.Tap
+	if c.sniffer != nil {
+		tap = c.sniffer
+	}
 	if c.tenure == nil { // once the pump has a connection, it can't be closed when its task loses the role
-		joined = c.backend.join(client, server, nil, nil, c.Ended)
+		joined = c.backend.join(client, server, nil, nil, tap, c.Ended)
 	}
 	if !joined {
-		copyBothWays(client, server, nil, nil)
+		copyBothWays(client, server, nil, nil, tap)
 	}
 }
 
@@ -220,21 +230,21 @@ func onBehalfOf(ctx context.Context, client netip.Addr, t *api.Target) context.C
 // splice copies in both directions until both have ended, and counts the bytes to each side.
 func (b *backend) splice(client, server net.Conn, toClient, toServer *byteCounter) {
 	ended := make(chan struct{})
-	if b.join(client, server, toClient, toServer, func() { close(ended) }) {
+	if b.join(client, server, toClient, toServer, nil, func() { close(ended) }) {
 		<-ended
 		return
 	}
-	copyBothWays(client, server, toClient, toServer)
+	copyBothWays(client, server, toClient, toServer, nil)
 }
 
 // join leaves two connections to the pump, and reports whether it has taken them. It only takes plain sockets.
-func (b *backend) join(client, server net.Conn, toClient, toServer *byteCounter, ended func()) bool {
+func (b *backend) join(client, server net.Conn, toClient, toServer *byteCounter, tap pump.Tap, ended func()) bool {
 	clientSocket := plainSocket(client)
 	serverSocket := plainSocket(server)
 	if clientSocket == nil || serverSocket == nil {
 		return false
 	}
-	err := b.pump.Join(clientSocket, serverSocket, toClient.counter(), toServer.counter(), ended)
+	err := b.pump.Join(clientSocket, serverSocket, toClient.counter(), toServer.counter(), tap, ended)
 	return err == nil
 }
 

@@ -36,6 +36,8 @@ type Route struct {
 	// Header is sent to the server before the client's bytes.
 	Header []byte
 	Call   Call
+	// Tap, unless it is nil, sees the bytes once the server is connected.
+	Tap Tap
 }
 
 // Call learns what happens to a client. Its methods run in a loop, so they must not block. The last call is one of

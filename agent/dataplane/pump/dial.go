@@ -92,6 +92,10 @@ func (p *pair) finishConnect() {
 		p.server.rest = d.first[n:]
 	}
 	d.Call.Connected()
+	p.tap = d.Tap
+	if read := d.first[len(d.Header):]; len(read) > 0 {
+		p.client.showTap(read)
+	}
 	p.watch()
 }
 

@@ -20,6 +20,7 @@ type pair struct {
 	loop           *loop
 	client, server side
 	ended          func()
+	tap            Tap // may be nil
 
 	dial  *dial         // nil: the server is connected
 	young *list.Element // in loop.young; nil: it isn't there
@@ -140,6 +141,7 @@ func (s *side) forward(ending bool) error {
 			return err
 		}
 		if moved {
+			s.showTap(nil)
 			return s.peer.drain()
 		}
 	}
@@ -158,6 +160,12 @@ func (s *side) forward(ending bool) error {
 		more, err := receive(s.fd, buffer[n:])
 		n += more
 		s.eof = more == 0 && err == nil
+	}
+	if n > 0 {
+		s.showTap(buffer[:n])
+	}
+	if s.eof && s.pair.tap != nil {
+		s.pair.tap.End(s.name())
 	}
 	rest, err := s.peer.write(buffer[:n])
 	if err != nil {

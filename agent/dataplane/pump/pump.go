@@ -92,9 +92,10 @@ type Socket interface {
 }
 
 // Join takes over two connections and returns at once. a and b are closed, while their sockets stay open in a loop.
-// toA and toB, unless they are nil, count the bytes to each side. ended is called once both sockets are closed, and
-// must not block. After an error, such as a lack of file descriptors, a and b are unchanged and ended isn't called.
-func (p *Pump) Join(a, b Socket, toA, toB *atomic.Int64, ended func()) error {
+// toA and toB, unless they are nil, count the bytes to each side. For tap, which may be nil, a is the client. ended is
+// called once both sockets are closed, and must not block. After an error, such as a lack of file descriptors, a and b
+// are unchanged and ended isn't called.
+func (p *Pump) Join(a, b Socket, toA, toB *atomic.Int64, tap Tap, ended func()) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
@@ -113,6 +114,7 @@ func (p *Pump) Join(a, b Socket, toA, toB *atomic.Int64, ended func()) error {
 	l := p.reserve(nil)
 	pair := newPair(l, first, second, ended)
 	pair.client.count, pair.server.count = toA, toB
+	pair.tap = tap
 	if !l.do(pair.watch) {
 		pair.discard()
 	}

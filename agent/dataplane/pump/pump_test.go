@@ -323,7 +323,7 @@ func TestJoin(t *testing.T) {
 	client := r.dial()
 	near, server := r.keep(net.Dial("tcp", r.server.Addr().String())), r.keep(r.server.Accept())
 	var toClient, toServer atomic.Int64
-	if err := r.pump.Join((<-r.diverted).conn, near, &toClient, &toServer, r.Ended); err != nil {
+	if err := r.pump.Join((<-r.diverted).conn, near, &toClient, &toServer, nil, r.Ended); err != nil {
 		t.Fatal(err)
 	}
 	data := noise(4 << 20)
@@ -379,7 +379,7 @@ func TestPairsOutliveServeButNotClose(t *testing.T) {
 	if n := descriptors() - before; n != 4 {
 		t.Errorf("%d more descriptors, of which the test has 4", n)
 	}
-	if err := r.pump.Join(client, server, nil, nil, nil); !errors.Is(err, net.ErrClosed) {
+	if err := r.pump.Join(client, server, nil, nil, nil, nil); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("joined after Close: %v", err)
 	}
 }
@@ -409,7 +409,7 @@ func TestWithoutDescriptors(t *testing.T) {
 	if !errors.Is(d.err, syscall.EMFILE) {
 		t.Errorf("diverted for %v", d.err)
 	}
-	if err := r.pump.Join(d.conn, client, nil, nil, nil); !errors.Is(err, syscall.EMFILE) {
+	if err := r.pump.Join(d.conn, client, nil, nil, nil, nil); !errors.Is(err, syscall.EMFILE) {
 		t.Errorf("joined: %v", err)
 	}
 	r.passes(client, d.conn, "both are still open")

@@ -46,7 +46,8 @@ const onlyWide = "only in 5521930; 0.1.0 has it with -o wide"
 
 // lost has the lines that can't be kept, with the reasons.
 var lost = map[string]string{
-	"secret(mode) defaults to 0o400": "only in 5521930; the services that it deployed keep that mode",
+	"secret(mode) defaults to 0o400":     "only in 5521930; the services that it deployed keep that mode",
+	"rollout(parallelism) defaults to 1": "batches grow by default; the changelog says how to keep the old ones",
 
 	"no cluster: orch down --yes: exits with 1":                      "only in 5521930; 0.1.0 exits with 0",
 	"running: orch volume ls -o wide: column 4 of VOLUME is RUNTIME": "only in 5521930; 0.1.0 has SIZE there",

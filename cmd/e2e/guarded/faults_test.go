@@ -21,6 +21,11 @@ func failIf(isFailing func(request) bool) func(request) response {
 
 func everythingFails(s *site) { s.respond = failIf(func(r request) bool { return r.isNew }) }
 
+// deepPagesFail spares the only page that orch asks for by itself.
+func deepPagesFail(s *site) {
+	s.respond = failIf(func(r request) bool { return r.isNew && !r.isVisit })
+}
+
 func oneInTenFails(s *site) {
 	s.respond = failIf(func(r request) bool { return r.isNew && s.random.IntN(10) == 0 })
 }
@@ -45,7 +50,10 @@ func everythingHangs(s *site) {
 
 // longPolls makes half of the requests long polls of 25 seconds. Half of their clients leave earlier.
 func longPolls(s *site) {
-	s.respond = func(request) response {
+	s.respond = func(r request) response {
+		if r.isVisit {
+			return served
+		}
 		switch s.random.IntN(4) {
 		case 0:
 			return response{ledger.Served, 25 * time.Second}
@@ -88,8 +96,8 @@ func silentNode(s *site) {
 	}
 }
 
-// databaseOutage fails all requests for a minute, from some time in the standby. The database's health check takes
-// 30 seconds to notice.
+// databaseOutage fails all requests for a minute, from some time in the standby or the trial. The database's
+// health check takes 30 seconds to notice.
 func databaseOutage(s *site) {
 	s.onSwitch = func() {
 		from := s.within(30 * time.Second)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/agent/dataplane/ledger"
 	"orch/agent/dataplane/split"
@@ -15,6 +16,7 @@ import (
 	"orch/engine/control/rollout"
 	"orch/engine/monitor/review"
 	"orch/engine/simulate"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/playbooks/eval"
 )
@@ -29,6 +31,8 @@ type site struct {
 	nodes     []*node
 	entrances []*node // the nodes that clients connect to
 	policy    *api.RolloutPolicy
+	replicas  int32
+	room      uint64 // how many more tasks each node has memory for
 
 	rate    float64                // requests per second, at random times
 	respond func(request) response // nil: all are served at once
@@ -39,7 +43,7 @@ type site struct {
 	oldVersion string
 	routing    routing
 	onDeploy   func() // is called when the release begins
-	onSwitch   func() // is called once, when the standby begins
+	onSwitch   func() // is called once, when the standby or a trial begins
 	failed     int    // requests that the new version has failed
 
 	tick        time.Duration // the step in which time passes
@@ -62,6 +66,8 @@ type request struct {
 	at     time.Time
 	task   *api.Task
 	isNew  bool
+	// isVisit is set for orch's own request, which asks for the first page.
+	isVisit bool
 }
 
 type response struct {
@@ -89,9 +95,10 @@ var strategies = &eval.Strategies{}
 
 // newSite returns a site whose first version runs, with the strategy guarded.
 func newSite(t *testing.T, random *rand.Rand, rate float64) *site {
-	s := &site{t: t, world: simulate.New(), random: random, rate: rate, tick: time.Second}
+	s := &site{t: t, world: simulate.New(), random: random, rate: rate, tick: time.Second, replicas: 3, room: 100}
 	s.policy = &api.RolloutPolicy{Strategy: guarded, ParamsJson: "{}"}
 	s.world.Strategy, s.world.Prober, s.world.Quick = strategies, s, true
+	s.world.IsObserved = func(string) bool { return true }
 	s.world.Fate = func(*api.Task) simulate.Fate { return simulate.Fate{Start: 5 * time.Second} }
 	for _, id := range []string{"n1", "n2", "n3"} {
 		require.NoError(t, s.world.NodeUp(&api.Node{Id: id}))
@@ -110,8 +117,8 @@ func (s *site) deploy(image string) {
 	_, err := s.world.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{{
 		Name: "db", Mode: api.ModeReplicated, Replicas: 1, Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "db"},
 	}, {
-		Name: "web", Mode: api.ModeReplicated, Replicas: 3, Update: s.policy,
-		Task:      &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image},
+		Name: "web", Mode: api.ModeReplicated, Replicas: s.replicas, Update: s.policy,
+		Task:      &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image, Drain: durationpb.New(spec.DefaultDrain)},
 		Ports:     []*api.PortSpec{{Target: 80, Publish: 80, Protocol: api.ProtocolHTTP}},
 		DependsOn: []*api.Dependency{{Service: "db", Condition: "ready"}},
 	}}}, "run")
@@ -156,7 +163,7 @@ func (s *site) runUntil(isDone func() bool) {
 		s.serveUntil(s.world.Now.Add(s.tick))
 		require.NoError(s.t, s.world.Advance(s.tick))
 		s.monitor()
-		if s.onSwitch != nil && state.IsStandingBy(s.rollout()) {
+		if s.onSwitch != nil && (state.IsStandingBy(s.rollout()) || state.IsOnTrial(s.rollout())) {
 			s.onSwitch()
 			s.onSwitch = nil
 		}
@@ -171,7 +178,7 @@ func (s *site) run(d time.Duration) {
 func (s *site) route() {
 	s.routing = routing{Traffic: state.TrafficOf(s.rollout())}
 	for _, t := range s.world.State.View().TasksOf(web) {
-		if !state.Serving(t) {
+		if !state.Serving(t) || s.world.State.View().IsWithheld(t) {
 			continue
 		}
 		if t.Version == s.oldVersion {
@@ -216,6 +223,9 @@ func (s *site) serveUntil(end time.Time) {
 
 // send sends a request through any node, as agent/dataplane/ingress does.
 func (s *site) send(now time.Time, respond func(request) response) {
+	if len(s.routing.oldTasks)+len(s.routing.newTasks) == 0 {
+		return // it is held until a task serves
+	}
 	n := s.entrances[s.random.IntN(len(s.entrances))]
 	t := s.pick(n)
 	entry := n.ledger.Begin(ledger.Task{Service: web, Version: t.Version, ID: t.Id}, now)
@@ -265,8 +275,42 @@ func (s *site) counts(version string, window time.Duration) (all []*api.TrafficC
 
 // Probe implements rollout.Prober.
 func (s *site) Probe(_ string, request rollout.ProbeOf) *api.Sample {
+	switch request.Probe.Type {
+	case api.ProbeVisit:
+		return s.visit(request.Visit)
+	case api.ProbeRoom:
+		return s.measureRoom(request.Memory)
+	}
 	window, oldWindow := request.Count.Windows()
 	toNew, silent := s.counts(request.Count.NewVersion, window)
 	toOld, _ := s.counts(request.Count.OldVersion, oldWindow)
 	return request.Count.Judge(toNew, toOld, silent)
+}
+
+// visit is like the probe of that type, except that a request which hangs takes no time.
+func (s *site) visit(visit *rollout.Visit) *api.Sample {
+	if s.node(visit.Node).isSilent {
+		return &api.Sample{Ok: true}
+	}
+	t := s.world.State.View().Task(visit.Requests[0].Task)
+	s.sent++
+	r := served
+	if s.respond != nil {
+		isNew := t.Version != s.oldVersion
+		r = s.respond(request{number: s.sent, at: s.world.Now, task: t, isNew: isNew, isVisit: true})
+	}
+	results := map[ledger.Outcome]*api.VisitResult{
+		ledger.Served: {Status: 200}, ledger.Failed: {Status: 500}, ledger.Refused: {Status: 503},
+		ledger.Abandoned: {Hangs: true},
+	}
+	return rollout.JudgeVisit(visit.Requests, []*api.VisitResult{results[r.outcome]})
+}
+
+func (s *site) measureRoom(memory *rollout.Memory) *api.Sample {
+	const perTask = 1 << 30
+	usage := map[string]*api.NodeUsage{}
+	for node := range memory.Tasks {
+		usage[node] = &api.NodeUsage{MemoryTotal: s.room * perTask, Tasks: []*api.TaskUsage{{Memory: perTask}}}
+	}
+	return memory.Judge(usage)
 }

@@ -35,6 +35,7 @@ type fault struct {
 
 var faults = []fault{
 	{"Everything fails", everythingFails, true, checkCaughtInTenRequests},
+	{"All but the first page fails", deepPagesFail, true, checkCaughtInTenRequests},
 	{"One in ten fails", oneInTenFails, true, checkRolledBackIfBusy},
 	{"One replica fails", oneReplicaFails, true, checkRolledBackIfBusy},
 	{"Everything hangs", everythingHangs, true, checkCaught},
@@ -49,12 +50,13 @@ var faults = []fault{
 
 // cell counts what has become of the releases with one rate and fault.
 type cell struct {
+	policy     *api.RolloutPolicy
 	rate       float64
 	rolledBack int
 	maxFailed  int // requests, in a release that was rolled back
 
 	// These count the releases that were kept.
-	untested int // as the deployment has said
+	untested int // too few requests have come, which guarded says
 	alarmed  int // doctor has reported failing requests
 	marked   int
 
@@ -63,13 +65,20 @@ type cell struct {
 
 func TestRatesAndFaults(t *testing.T) {
 	testneed.Time(t)
+	t.Run("default", func(t *testing.T) { testRatesAndFaults(t, defaultPolicy(api.OrderStartFirst)) })
+	t.Run("guarded", func(t *testing.T) {
+		testRatesAndFaults(t, &api.RolloutPolicy{Strategy: guarded, ParamsJson: "{}"})
+	})
+}
+
+func testRatesAndFaults(t *testing.T, policy *api.RolloutPolicy) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			random := testseed.Rand(t)
 			row := "| " + f.name + " |"
 			for _, rate := range rates {
-				c := cell{rate: rate}
+				c := cell{policy: policy, rate: rate}
 				for range *releases {
 					c.addRelease(newSite(t, random, rate), f)
 				}
@@ -86,6 +95,7 @@ func TestRatesAndFaults(t *testing.T) {
 }
 
 func (c *cell) addRelease(s *site, f fault) {
+	s.policy = c.policy
 	f.inject(s)
 	s.warmUp()
 	r := s.release()
@@ -95,7 +105,8 @@ func (c *cell) addRelease(s *site, f fault) {
 		c.maxFailed = max(c.maxFailed, s.failed)
 		return
 	}
-	if strings.Contains(rollout.LastWatch(r), "untested") && s.failed < traffic.Telling {
+	saysUntested := strings.Contains(rollout.LastWatch(r), "untested")
+	if (saysUntested || c.isDefault()) && s.failed < traffic.Telling {
 		c.untested++
 	}
 	s.tick = symptom.Interval // nothing happens more often now
@@ -120,6 +131,8 @@ func (c *cell) addRelease(s *site, f fault) {
 		c.markedAfterRecheck++
 	}
 }
+
+func (c *cell) isDefault() bool { return c.policy.Strategy != guarded }
 
 // maxMistakes returns how many releases of a cell may be misjudged: 5 in 1,000.
 func maxMistakes() int { return int(math.Ceil(float64(*releases) * 5 / 1000)) }
@@ -152,7 +165,7 @@ func checkUnnoticed(t *testing.T, c cell) {
 
 // checkKeptUnlessQuiet is for a fault that only requests to the old version can tell from a bad release.
 func checkKeptUnlessQuiet(t *testing.T, c cell) {
-	if c.rate >= 1 {
+	if c.rate >= 1 || c.isDefault() {
 		assert.LessOrEqual(t, c.rolledBack, maxMistakes(), "%+v", c)
 		// An outage that starts in the last moments of the standby gets no recheck, so it may mark the release.
 		assert.LessOrEqual(t, c.markedAfterRecheck, maxMistakes(), "%+v", c)

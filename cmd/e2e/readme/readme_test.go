@@ -67,12 +67,12 @@ var sights = map[string]e2e.Sight{
 
 	"orch eval web.star --explain web.replicas": {Shows: `set at web.star:\d+`},
 
-	"orch plan web.star --set image=shop:2": {Shows: `Replace web.1 and`, Code: 3, First: "orch run -d web.star"},
+	"orch plan web.star --set image=shop:2": {Shows: `Replace web.2 and web.3`, Code: 3, First: "orch run -d web.star"},
 	"orch plan web.star --out shop.plan": {
 		Shows: `shop:2"\] -> `, Code: 3, First: "orch run web.star --set image=shop:2"},
 	"orch deploy --plan shop.plan":  {Shows: `Converged after`},
 	"orch rollout watch shop/web":   {Shows: `succeeded`},
-	"orch rollout inspect shop/web": {Shows: `replace web.1 web.2(?s:.*)replace web.3`},
+	"orch rollout inspect shop/web": {Shows: `replace web.1,(?s:.*)replace web.2 web.3`},
 	`orch rollout promote \| pause \| resume \| abort \| retry shop/web`: {
 		Shows: `doesn.t wait for "promote"`, Code: 1},
 	"orch rollout promote shop/web --full": {Shows: `succeeded`, Code: 1},
@@ -143,8 +143,7 @@ func (r *reader) standIn(pairs ...string) string {
 	// Without root, a process has its volumes and secrets only where these variables say.
 	text = r.replace(text, `env = \{`, `env = {"FILES": "$$ORCH_MOUNT_DATA $$ORCH_SECRET_DB_PASSWORD", `)
 	text = r.replace(text, ` +ports = .*\n`, "") // processes of one host would share port 80
-	text = r.replace(text, `health.http\(.*\)`, `health.cmd(["true"])`)
-	return r.replace(text, `delay = "5s"`, `delay = "0s", monitor = "100ms"`)
+	return r.replace(text, `health.http\(.*\)`, `health.cmd(["true"]), update = rollout(monitor = "100ms")`)
 }
 
 func (r *reader) replace(text, old, new string) string {

@@ -238,6 +238,7 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 // plannedSteps returns a line for each op of a rollout, apart from its bookkeeping and its waits for health.
 func plannedSteps(r *api.PlannedRollout) []string {
 	var lines []string
+	lastStep := "" // the last line without its waits
 	for _, op := range r.Ops {
 		text, note := rollout.Sentence(op, false)
 		if note != "" && op.Kind != api.OpEvent { // an event's note is the playbook's text
@@ -245,10 +246,15 @@ func plannedSteps(r *api.PlannedRollout) []string {
 		}
 		text = withReason(shortLine(text), shortLine(note))
 		switch {
-		case op.Kind == api.OpBegin, op.Kind == api.OpHolders,
+		case op.Kind == api.OpBegin, op.Kind == api.OpHolders, op.Kind == api.OpRoom,
+			op.Kind == api.OpVisit && op.Text == api.VisitOld,
 			op.Kind == api.OpSucceed && r.Outcome == api.OutcomeSucceeded:
 			continue
 		case op.Kind == api.OpWaitHealthy && len(lines) > 0:
+			// The waits that watch requests overlap, so only the last and longest one is shown.
+			if op.Duration.AsDuration() > 0 && op.Probe != nil {
+				lines[len(lines)-1] = lastStep
+			}
 			if op.Duration.AsDuration() > 0 {
 				lines[len(lines)-1] += rollout.HealthClause(op)
 			}
@@ -257,6 +263,7 @@ func plannedSteps(r *api.PlannedRollout) []string {
 			text += ": refused: " + op.Reason
 		}
 		lines = append(lines, text)
+		lastStep = text
 	}
 	return lines
 }

@@ -256,8 +256,7 @@ func (p *Progress) printService(s verdict.Standing, standing verdict.ServiceStan
 		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, term.Line(text))
 	}
 	if len(svc.Finishing) > 0 {
-		fmt.Fprintf(p.out, "  %s: still finishing requests, for up to an hour: %s\n",
-			svc.Name, prose.FirstFew(svc.Finishing))
+		fmt.Fprintf(p.out, "  %s: still finishing requests: %s\n", svc.Name, prose.FirstFew(svc.Finishing))
 	}
 	if svc.Autoscale != nil {
 		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, autoscaleText(stack, svc))

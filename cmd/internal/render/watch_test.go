@@ -154,7 +154,7 @@ func TestOnlyTheDefaultTimeoutWaitsForStops(t *testing.T) {
 func TestTasksThatAreStillFinishingAreNamed(t *testing.T) {
 	svc, out := &api.ServiceStatus{Name: "web", Finishing: []string{"s/web.2#1"}}, &strings.Builder{}
 	NewProgress(out, "text").printConverged(released(&api.StackStatus{Services: []*api.ServiceStatus{svc}}))
-	require.Contains(t, out.String(), "web: still finishing requests, for up to an hour: s/web.2#1")
+	require.Contains(t, out.String(), "web: still finishing requests: s/web.2#1")
 }
 
 func TestAFailedPinIsNotAboutTheRelease(t *testing.T) {

@@ -197,7 +197,10 @@ func samplesSoFar(op *api.Op) string {
 	if len(op.Samples) == 0 {
 		return ""
 	}
-	if op.Kind == api.OpWatch {
+	if op.Kind == api.OpVisit {
+		return op.Samples[0].Reason
+	}
+	if op.Kind == api.OpWatch || op.Kind == api.OpWaitHealthy {
 		return "So far, " + op.Samples[0].Reason // a watch has only one sample, which each new count replaces
 	}
 	text := fmt.Sprintf("%d of %d samples", len(op.Samples), op.Count)

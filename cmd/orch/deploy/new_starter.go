@@ -47,8 +47,7 @@ func starterFor(dir string) (string, error) {
 	return strings.NewReplacer(
 		"To serve HTTP at http://127.0.0.1:8080, name the port that your program listens on,",
 		"The port that the Dockerfile exposes is available at http://127.0.0.1:8080.",
-		"    # and uncomment these lines and the load() above.\n", "",
-		"# load(", "load(", "# update = ", "update = ",
+		"    # and uncomment these lines.\n", "",
 		"# ports = [port(80,", "ports = [port("+port+",",
 		"# health = health.tcp(80)", "health = health.tcp("+port+")",
 	).Replace(buildStarter), nil

@@ -66,9 +66,6 @@ func TestStarterBesideDockerfile(t *testing.T) {
 		for _, p := range web.Ports {
 			got = p.Target
 		}
-		if isGuarded := strings.HasSuffix(web.Update.Strategy, ":guarded"); isGuarded != (port > 0) {
-			t.Errorf("%q: got the strategy %s", dockerfile, web.Update.Strategy)
-		}
 		if got != port || web.Task.Build.GetContext() != "." {
 			t.Errorf("%q: got port %d and build %v, want port %d", dockerfile, got, web.Task.Build, port)
 		}

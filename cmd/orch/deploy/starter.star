@@ -4,8 +4,6 @@ Run `orch run FILE` to deploy it, and again after each change. `orch plan FILE`
 previews a change. `orch doc service` describes the `service` builtin.
 """
 
-# load("@orch//traffic.star", "guarded")
-
 # You can set a parameter on each run: orch run FILE --set greeting=hi
 greeting = param("greeting", default = "hello", doc = "what the service says")
 
@@ -17,8 +15,8 @@ hello = service(
     replicas = 2,
 )
 
-# To run a service in Docker containers, uncomment these lines and the load()
-# above, and add web to the stack below. It is then at http://127.0.0.1:8080.
+# To run a service in Docker containers, uncomment these lines, and add web to
+# the stack below. It is then at http://127.0.0.1:8080.
 #
 # web = service(
 #     "web",
@@ -26,7 +24,6 @@ hello = service(
 #     ports = [port(80, publish = 8080, protocol = "http")],
 #     health = health.http("/", port = 80),  # it receives requests once this passes
 #     depends_on = [ready(hello)],  # it starts once hello is ready
-#     update = rollout(strategy = guarded),  # rolls back an update that fails requests
 # )
 
 stack("NAME", services = [hello])

@@ -14,6 +14,8 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/internal/span"
 )
 
@@ -59,7 +61,10 @@ func printRollout(out io.Writer, s *api.RolloutStatus) error {
 				verdict = "good"
 			}
 			what := fmt.Sprintf("  sample %d: %s", i+1, verdict)
-			if op.Kind == api.OpWatch {
+			if op.Kind == api.OpVisit {
+				break // the op's own row has the result
+			}
+			if state.IsWatch(op) {
 				if op.Reason == x.Reason {
 					break // the op's own row has this result
 				}
@@ -100,8 +105,12 @@ func printPolicy(out io.Writer, s *api.RolloutStatus) error {
 	if p.GetParamsJson() != "" {
 		row("params", "%s", render.Params(p.ParamsJson))
 	} else {
+		parallelism := cmp.Or(p.GetParallelism(), "1")
+		if spec.LetsBatchesGrow(p) {
+			parallelism = "automatic"
+		}
 		row("params", "parallelism %s, delay %s, order %s, monitor %s, max_failure_ratio %g, on_failure %s",
-			cmp.Or(p.GetParallelism(), "1"), span.Format(p.GetDelay().AsDuration()), p.GetOrder(),
+			parallelism, span.Format(p.GetDelay().AsDuration()), p.GetOrder(),
 			span.Format(p.GetMonitor().AsDuration()), p.GetMaxFailureRatio(), p.GetOnFailure())
 	}
 	row("bounds", "min_available %s, max_surge %s, deadline %s", cmp.Or(p.GetMinAvailable(), "all but a batch"),

@@ -59,7 +59,7 @@ table, and adds the hash of the playbook's files.
 
 If a release's new version has failed far more requests than the old one, its
 reason says so, even if its outcome is "succeeded". JSON has the counts in
-"regressions". If a guarded rollout was rolled back, the reason can have two
+"regressions". If a rollout was rolled back for them, the reason can have two
 sets of counts: the rollout's own, and the ones in "regressions".`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {

@@ -173,7 +173,6 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 		d.warn(cpuWarnings(v.Nodes(), spec.Programs(stack))...)
 	}
 	d.warn(exposureHints(old, stack)...)
-	d.warn(tcpPortHints(old, stack)...)
 	d.warn(cookieWarnings(v, stack)...)
 	d.warn(assetsWarnings(v, stack)...)
 	d.warnOfDataLeftBehind(v)
@@ -222,6 +221,7 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 	d.unwrittenPaths = b.findUnwritten(ctx, old, d)
 	d.noteChangedFiles(v, old)
 	b.previewProjects(ctx, v, old, d)
+	d.keepPolicies(v)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
 	d.warn(missingSnapshots(old, d.Release)...)
 	for _, text := range status.NetworkSwitchWarnings(v, d.Release.Spec) {

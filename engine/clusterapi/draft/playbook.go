@@ -89,8 +89,9 @@ func (d *Draft) noteSelfHealing(v state.View) {
 	st := v.Stack(d.Release.Stack)
 	isFirst := st != nil && !st.SelfHealing && v.Cluster().GetVersion() >= state.SelfHealingSet
 	if isFirst && d.NeedsRelease(v) {
-		d.warn("note: from this release on, orch replaces the stack's tasks that keep failing their health checks, " +
-			"and spreads replicas that are all on one node. Tasks with data stay as they are.")
+		d.warn("note: from this release on, updates of the stack watch requests and replace several tasks at once. " +
+			"orch also replaces tasks that keep failing their health checks, and spreads replicas that are all on " +
+			"one node, unless they write to a volume.")
 	}
 }
 

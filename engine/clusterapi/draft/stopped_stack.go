@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -36,7 +36,7 @@ func (d *Draft) warnOfSkippedStrategies(v state.View) {
 		if c.Kind != api.KindService || c.Effect != api.EffectRollout {
 			continue
 		}
-		if !rollout.OnlyReplacesSlots(serviceIn(d.Release, c.Name).GetUpdate()) {
+		if !spec.HasDefaultStrategy(serviceIn(d.Release, c.Name).GetUpdate()) {
 			d.warnf("Stack %s is stopped, so service %s starts without its strategy, and without the jobs that only "+
 				"the strategy runs.", st.Name, c.Name)
 		}

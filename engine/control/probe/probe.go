@@ -44,18 +44,31 @@ type Asker struct {
 	// Address returns the host:port at which the engine reaches a port of a service. nil: probes of a service's own
 	// address are bad.
 	Address func(ctx context.Context, service string, port uint32) (string, error)
+	// Node asks a node, given by id. nil: probes of the types visit and room learn nothing.
+	Node func(ctx context.Context, node string, ask *api.Ask) (*api.Answer, error)
 	// Allow returns an error if the probes of a service may not request a URL, as it is written. nil: they may.
 	Allow func(service, url string) error
 }
 
-// Ask runs request.Probe once, within its timeout. The sample is never nil, and has a reason or the numbers of a count.
+// Ask runs request.Probe once, within its timeout. The sample is never nil, and has a reason or numbers.
 // It is bad if there is no result for whatever cause, also if ctx ends: whoever cancels ctx should ignore it.
 func (a *Asker) Ask(ctx context.Context, request rollout.ProbeOf) *api.Sample {
 	ctx, cancel := withTimeout(ctx, request.Probe)
 	defer cancel()
-	if request.Probe.GetType() == api.ProbeCount {
+	switch request.Probe.GetType() {
+	case api.ProbeCount:
 		return a.sampleCounts(ctx, request)
+	case api.ProbeVisit:
+		return a.sampleVisit(ctx, request)
+	case api.ProbeRoom:
+		return a.sampleMemory(ctx, request)
+	default:
+		return a.sampleVerdict(ctx, request)
 	}
+}
+
+// sampleVerdict returns the sample of a probe that either passes or fails.
+func (a *Asker) sampleVerdict(ctx context.Context, request rollout.ProbeOf) *api.Sample {
 	reason, bad := a.ask(ctx, request)
 	if bad != nil {
 		reason = bad.Error()

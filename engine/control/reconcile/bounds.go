@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -61,7 +63,7 @@ func (s *service) newBudget(regular []*api.Slot) budget {
 	return budget{
 		replicas:   replicas,
 		stops:      available - s.view.MinAvailable(s.svc, replicas),
-		extraTasks: s.maxSurge(replicas) - extraTasks,
+		extraTasks: min(s.maxSurge(replicas), rollout.MaxExtraTasks(s.view.Rollout(s.svc.RolloutId))) - extraTasks,
 	}
 }
 
@@ -198,5 +200,8 @@ func (s *service) stopRegardless(t *api.Task, why *api.Phrase) {
 // explainMaxSurge sets the wait of a task whose successor would exceed max_surge.
 func (s *service) explainMaxSurge(t *api.Task) {
 	limit := cmp.Or(s.svc.Spec.GetUpdate().GetMaxSurge(), "100%")
+	if room := rollout.MaxExtraTasks(s.view.Rollout(s.svc.RolloutId)); room < s.maxSurge(s.budget.replicas) {
+		limit = strconv.Itoa(room)
+	}
 	s.setWaitOnce(t, s.newWait(phrase.MaxSurge(limit)))
 }

@@ -18,5 +18,5 @@
 //   - A task is unreachable once its node has been down, or unable to observe it, for longer than reschedule_after.
 //   - A rival is a task that has to end before another one may start, as with at_most_one.
 //   - A slot is tied to a node if it can run nowhere else, because of its data or because its service is global.
-//   - A task lingers if it was scaled away, and is finishing its requests after its drain period.
+//   - A task lingers if it was scaled away, moved or updated, and is finishing its requests after its drain period.
 package reconcile

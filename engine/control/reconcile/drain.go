@@ -32,8 +32,9 @@ func (s *service) finishDrains() {
 func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 	periodEnd := state.DrainEnd(s.view, t)
 	isPeriodOver := !s.now.Before(periodEnd)
-	// A task that was only scaled away or moved may get more time for its requests. linger then sets its wait.
-	if isPeriodOver && s.linger(t) {
+	// The task may get more time for its requests, and linger then sets its wait. A deployment needn't wait for that.
+	mayLinger := isPeriodOver || (s.mayOutlastUpdate(t) && s.hasPassed(t.StopSince.AsTime().Add(updateDrain)))
+	if mayLinger && s.linger(t) {
 		return
 	}
 	inFlight := s.followed.InFlight[t.Id]

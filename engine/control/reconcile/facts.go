@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -52,7 +53,7 @@ func (s *service) predecessorFacts(slot *api.Slot, o occupants, t *api.Task) pre
 		lost:              s.isLost(t),
 		stopFirst:         s.isStopFirst(slot, o.others),
 		successorUnplaced: t == o.incumbent && o.current.NodeId == "",
-		keptForRollback:   replaced && s.isServing(t) && s.isMonitored(slot),
+		keptForRollback:   replaced && s.isServing(t) && (s.isMonitored(slot) || s.isOnTrial(slot, t)),
 	}
 }
 
@@ -74,6 +75,15 @@ func (s *service) isMonitored(slot *api.Slot) bool {
 	}
 	_, found := slices.BinarySearch(s.monitored, slot.Id)
 	return found
+}
+
+// isOnTrial reports whether a trial keeps a task that its rollout has replaced.
+func (s *service) isOnTrial(slot *api.Slot, old *api.Task) bool {
+	r := s.view.Rollout(s.svc.RolloutId)
+	if state.Halted(r) && s.whyMisplaced(old) != nil {
+		return false // the drain of its node can't wait until an operator resumes the rollout
+	}
+	return old.Version != slot.Version && slot.Version == r.GetToVersion() && state.IsOnTrial(r)
 }
 
 // isStopFirst reports whether the older tasks of a slot stop before their successor starts.

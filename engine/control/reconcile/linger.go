@@ -1,9 +1,11 @@
 package reconcile
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -12,15 +14,22 @@ import (
 const (
 	// maxLinger is how long a task that was only scaled away or moved may take to finish its requests.
 	maxLinger = time.Hour
+	// maxLingerAfterUpdate is shorter, because the task still runs the old code for its WebSockets and its timers.
+	maxLingerAfterUpdate = 5 * time.Minute
+	// updateDrain is how long a deployment waits for the requests of such a task before it leaves it to linger.
+	updateDrain = time.Second
 	// lingeringSet is the command set since which all engines know lingering tasks.
 	lingeringSet = 12
 )
 
-// linger extends the drain of a task whose drain period is over, if it still has requests and is in nobody's way. For
-// example, web is scaled from 3 to 2 while web.3 serves a long download. linger reports whether it has extended the
-// drain [scale_down_finishes_requests].
+// linger extends the drain of a task that still has requests and is in nobody's way. For example, web is scaled from 3
+// to 2 while web.3 serves a long download. linger reports whether it has extended the drain
+// [scale_down_finishes_requests].
 func (s *service) linger(t *api.Task) bool {
 	end := t.StopSince.AsTime().Add(maxLinger)
+	if t.Version != s.svc.Version {
+		end = t.StopSince.AsTime().Add(maxLingerAfterUpdate)
+	}
 	isBusy := s.followed.InFlight[t.Id] > 0 || !s.isAppliedEverywhere(t) // a new leader has no reports yet
 	if !isBusy || !s.now.Before(end) {
 		return false
@@ -39,12 +48,18 @@ func (s *service) linger(t *api.Task) bool {
 	return true
 }
 
-// whyLingers returns the wait of a task that stops only because the count has fallen or for a better balance, if its
-// service sets no drain. Otherwise it returns nil.
+// whyLingers returns the wait of a task that stops because the count has fallen, for a better balance or for an update
+// that has succeeded, if its service sets no drain. Otherwise it returns nil.
 func (s *service) whyLingers(t *api.Task) *api.Phrase {
 	// Specs store the default drain, so FixedDrain tells whether somebody has written that same value.
 	hasDefaultDrain := s.svc.Spec.Task.GetDrain().AsDuration() == spec.DefaultDrain && !s.svc.Spec.FixedDrain
-	if s.svc.Spec.Mode != api.ModeReplicated || t.Version != s.svc.Version || !hasDefaultDrain {
+	if s.svc.Spec.Mode != api.ModeReplicated || !hasDefaultDrain {
+		return nil
+	}
+	if t.Version != s.svc.Version {
+		if s.mayOutlastUpdate(t) {
+			return phrase.LingersAfterUpdate
+		}
 		return nil
 	}
 	if state.IsScaledAway(t) && s.view.Cluster().GetVersion() >= lingeringSet {
@@ -55,6 +70,25 @@ func (s *service) whyLingers(t *api.Task) *api.Phrase {
 		return phrase.LingersAfterMove
 	}
 	return nil
+}
+
+// mayOutlastUpdate reports whether a task of an earlier version may go on beside the new one.
+func (s *service) mayOutlastUpdate(t *api.Task) bool {
+	r := s.view.Rollout(s.svc.RolloutId)
+	if r.GetOutcome() != api.OutcomeSucceeded || t.Version != r.FromVersion {
+		return false
+	}
+	if rollout.IsRevert(r) || hasRunJobAfterUpdate(r) {
+		return false // the old version is bad, or a job may have removed what it needs
+	}
+	// A connection that is forwarded as a whole would go on taking new requests to the old version.
+	keepsConnections := func(p *api.PortSpec) bool { return p.Publish > 0 && p.Protocol != api.ProtocolHTTP }
+	passesThrough := func(r *api.RouteSpec) bool { return r.Tls == api.TLSPassthrough }
+	if slices.ContainsFunc(r.From.Ports, keepsConnections) || slices.ContainsFunc(r.From.Routes, passesThrough) {
+		return false
+	}
+	hasRequests := len(api.ServedPorts(r.From.Ports, r.From.Routes)) > 0
+	return hasRequests && !s.view.HoldsData(t) && s.view.Stack(s.svc.Stack).GetSelfHealing()
 }
 
 // isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.

@@ -117,6 +117,9 @@ type service struct {
 	replaced     lazy[[]*api.Volume]           // commonStopWait
 	unproven     lazy[[]*api.Slot]             // countUnproven
 	paused       lazy[state.Pause]             // pause
+	listener     lazy[*api.Task]               // exampleFor
+	troubleEnd   lazy[time.Time]               // isOverdue
+	anyServes    lazy[bool]                    // hasServingTask
 }
 
 // lazy is a value that is computed on first use.

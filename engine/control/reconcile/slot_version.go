@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -63,5 +64,5 @@ func (s *service) isWokenBy(r *api.Rollout) bool {
 	}
 	// A strategy of its own, a job or a snapshot would come before the replacement. That may take long or need a task
 	// that serves, so the slot then starts with the old version.
-	return rollout.OnlyReplacesSlots(r.Policy) && len(r.Policy.GetBefore()) == 0 && len(r.Policy.GetSnapshot()) == 0
+	return spec.HasDefaultStrategy(r.Policy) && len(r.Policy.GetBefore()) == 0 && len(r.Policy.GetSnapshot()) == 0
 }

@@ -50,7 +50,7 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 		Id: state.TaskID(slot.Id, slot.Attempts+1), ServiceId: s.svc.Id, SlotId: slot.Id, Attempt: slot.Attempts + 1,
 		Version: slot.Version, Desired: api.TaskDesired_TASK_DESIRED_RUN, RolloutId: slot.RolloutId,
 		Status: &api.TaskStatus{State: api.TaskState_TASK_STATE_PENDING, StateSince: stamp(s.now)},
-		Run:    slot.Run,
+		Run:    slot.Run, AwaitedPorts: s.awaitedPorts(slot),
 	}
 	t.Status.TaskId = t.Id
 	return t

@@ -14,7 +14,7 @@ import (
 
 // A task that was ready and keeps failing its health check probably hangs, so its slot gets a successor. The task only
 // stops once that one serves, and stays if it recovers first. A service replaces one task at a time. So an outage that
-// all tasks share, such as that of an undeclared database, only starts one that doesn't become ready either.
+// all tasks share, such as an undeclared database being down, only starts one that doesn't become ready either.
 //
 // The transcripts unready_* show the cases.
 
@@ -82,14 +82,14 @@ func (s *service) isOverdue(t *api.Task) bool {
 	if !s.hasPassed(since.Add(patience)) {
 		return false
 	}
-	return s.hasPassed(s.endOfSharedTrouble(t).Add(unreadyPatience))
+	return s.hasPassed(s.troubleEnd.get(s.endOfSharedTrouble).Add(unreadyPatience))
 }
 
 // endOfSharedTrouble returns since when nothing suggests that an unready task isn't at fault itself. While another
 // service is down, that is now, so the plan is repeated until it is back.
-func (s *service) endOfSharedTrouble(t *api.Task) time.Time {
+func (s *service) endOfSharedTrouble() time.Time {
 	var end time.Time
-	for _, other := range s.possibleCauses(s.slot[t.SlotId]) {
+	for _, other := range s.possibleCauses() {
 		end = span.Later(end, rollout.EndOfOutage(s.view, other, s.now))
 	}
 	if s.hasServingTask() {
@@ -105,7 +105,7 @@ func (s *service) endOfSharedTrouble(t *api.Task) time.Time {
 }
 
 func (s *service) hasServingTask() bool {
-	return slices.ContainsFunc(s.view.TasksOf(s.svc.Id), s.isServing)
+	return s.anyServes.get(func() bool { return slices.ContainsFunc(s.view.TasksOf(s.svc.Id), s.isServing) })
 }
 
 // hasCurrentStatus reports whether a task's node is up, and its current agent has reported the task.
@@ -134,11 +134,12 @@ func (s *service) withBackoff(t *api.Task, patience time.Duration) time.Duration
 	return patience
 }
 
-// possibleCauses returns the services whose outage would explain why a slot's task is unready. A task that stops first
+// possibleCauses returns the services whose outage would explain why a task is unready. A task that stops first
 // has no successor to show that a restart helps. Unless another replica serves, its whole stack may be the cause.
-func (s *service) possibleCauses(slot *api.Slot) []*api.Service {
+func (s *service) possibleCauses() []*api.Service {
 	causes := s.view.AllNeeds(s.svc)
-	if !s.forbidsOverlap(slot) || s.hasServingTask() {
+	stopsFirst := s.svc.Spec.AtMostOne || s.svc.Spec.Update.GetOrder() == api.OrderStopFirst
+	if !stopsFirst || s.hasServingTask() {
 		return causes
 	}
 	for _, other := range s.view.ServicesOf(s.svc.Stack) {

@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec/hours"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -21,8 +22,12 @@ func (s *step) begin(op *api.Op) {
 		s.out.Begin = op
 		return
 	}
+	if needsTrialSet(op) && s.view.Cluster().GetVersion() < state.TrialSet {
+		s.stopForOperator(phrase.UnknownOp(op.Kind))
+		return
+	}
 	switch op.Kind {
-	case api.OpRun, api.OpCheck, api.OpSnapshot:
+	case api.OpRun, api.OpCheck, api.OpSnapshot, api.OpVisit, api.OpRoom:
 		// These change nothing when they begin: evaluate carries them out.
 	case api.OpBegin:
 		// If an operator resumes a rollback that has failed, it begins again. Its reason then shrinks from "the
@@ -69,6 +74,18 @@ func (s *step) begin(op *api.Op) {
 		return
 	}
 	s.out.Begin = op
+}
+
+// needsTrialSet reports whether older engines would misread an op.
+func needsTrialSet(op *api.Op) bool {
+	switch op.Kind {
+	case api.OpVisit, api.OpRoom:
+		return true
+	case api.OpTraffic:
+		return op.Text == api.Trial || op.Count == api.EvenShare
+	default:
+		return op.Kind == api.OpWaitHealthy && state.IsWatch(op)
+	}
 }
 
 // markDone ends an op that was carried out.

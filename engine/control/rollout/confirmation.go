@@ -53,7 +53,7 @@ func (s *step) skips(op *api.Op) bool {
 		return false
 	}
 	switch op.Kind {
-	case api.OpPause, api.OpWaitSignal, api.OpAnalyze, api.OpWatch:
+	case api.OpPause, api.OpWaitSignal, api.OpAnalyze, api.OpWatch, api.OpVisit:
 		return true
 	case api.OpCheck:
 		// A single check takes no time and may guard the next op, so it still runs, unless it judges the requests of a

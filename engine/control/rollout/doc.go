@@ -11,4 +11,5 @@
 //   - The open op is the last op of the journal, as long as it hasn't ended.
 //   - The target is the version that slots are brought to: ToVersion, or FromVersion in the rollback phase.
 //     direction.go lists the cases.
+//   - A trial is the part of a rollout in which the replaced tasks keep running; see state.IsOnTrial.
 package rollout

@@ -60,6 +60,10 @@ func (s *step) evaluate(open *api.Op) (wake time.Time) {
 		return s.analyze(op)
 	case api.OpWatch:
 		return s.watch(op)
+	case api.OpVisit:
+		return s.visit(op)
+	case api.OpRoom:
+		s.findRoom(op)
 	case api.OpRun:
 		s.run(op)
 	case api.OpSnapshot:

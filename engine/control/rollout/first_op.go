@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -41,7 +42,7 @@ func (s *step) recordSlots(op *api.Op) {
 // stop-first, broken slots come first: while web.3 is broken, min_available may not let the healthy web.1 stop. Other
 // strategies get the slots by number, as they may rely on that order.
 func (s *step) slotsForStrategy() []*api.Slot {
-	if !OnlyReplacesSlots(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
+	if !spec.HasDefaultStrategy(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
 		return s.participants()
 	}
 	var broken, others []*api.Slot

@@ -1,9 +1,8 @@
 package rollout
 
 import (
-	"cmp"
-
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/volumesnapshot"
 )
@@ -19,7 +18,7 @@ func (s *step) next(journal []*api.Op) (*api.Op, error) {
 	}
 	if len(journal) == 1 { // a snapshot directly follows "begin", so that no job or task has changed the data
 		// The snapshot's last pass may only wait for the old task to stop if the strategy does nothing else first.
-		if op := volumesnapshot.Op(s.view, s.rollout, OnlyReplacesSlots(s.rollout.Policy)); op != nil {
+		if op := volumesnapshot.Op(s.view, s.rollout, spec.HasDefaultStrategy(s.rollout.Policy)); op != nil {
 			return op, nil
 		}
 	}
@@ -56,12 +55,6 @@ func (s *step) nextOfStrategy(journal []*api.Op) (*api.Op, error) {
 		Rollout: s.rollout, Journal: known,
 		Bundle: s.view.Bundle(s.rollout.BundleHash), ParamsJson: s.rollout.ParamsJson,
 	})
-}
-
-// OnlyReplacesSlots reports whether the strategy of a policy is known to do nothing but replace slots in the policy's
-// order.
-func OnlyReplacesSlots(p *api.RolloutPolicy) bool {
-	return cmp.Or(p.GetStrategy(), Library) == Library && p.GetParamsJson() == ""
 }
 
 // strategyOps returns the ops that the strategy knows: its own, and the first.

@@ -81,6 +81,11 @@ func wordsOf(op *api.Op, format func(time.Duration) string, way wording) (w opWo
 		w.args = strconv.Quote(op.Text)
 	case api.OpHolders:
 		return holdersWords(op, slots)
+	case api.OpVisit:
+		w.sentence = "Send a request to the " + op.Text + " version"
+		w.args = strconv.Quote(op.Text)
+	case api.OpRoom:
+		w.sentence = "Measure the room for new tasks"
 	case api.OpSnapshot:
 		return snapshotWords(op)
 	case api.OpSucceed:
@@ -209,6 +214,9 @@ func healthWords(op *api.Op, slots []string, format func(time.Duration) string) 
 		w.label += " within " + format(op.Timeout.AsDuration())
 	}
 	w.args += optionalArg("max_failed", op.MaxFailed)
+	if op.Probe != nil {
+		w.args += fmt.Sprintf(", error_rate = %v", op.Probe.Margins[api.TrafficErrorRate])
+	}
 	return w
 }
 
@@ -224,6 +232,18 @@ func trafficWords(op *api.Op) (w opWords) {
 	w.label = fmt.Sprintf(" %d%% to the new version", op.Count)
 	w.sentence = fmt.Sprintf("Send %d%% of the traffic to the new version", op.Count)
 	w.args = fmt.Sprintf("new = %d", op.Count) + optionalArg("mirror", op.Mirror)
+	if op.Count == api.EvenShare {
+		w.label = " spread evenly"
+		w.sentence = "Spread the traffic evenly, and let replaced tasks stop"
+		w.args = "new = None"
+	}
+	if op.Text == api.Trial {
+		w.label += ", on trial"
+		w.args += ", trial = True"
+		if op.Count == api.EvenShare {
+			w.sentence = "Keep the replaced tasks running for now"
+		}
+	}
 	if len(op.Methods) > 0 {
 		w.args += ", methods = " + listLiteral(op.Methods)
 	}

@@ -15,6 +15,10 @@ func (s *step) failureWindows(op *api.Op) map[string]time.Time {
 	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
 		return withDefault(map[string]time.Time{}, op.Slots, op.BegunAt.AsTime().Add(-op.Duration.AsDuration()))
 	}
+	// A trial waits for its first task again and again, and must see it fail after later ones have started.
+	if state.IsOnTrial(s.rollout) {
+		return withDefault(map[string]time.Time{}, op.Slots, time.Time{})
+	}
 	// For a slot that was awaited before, the window starts with the latest batch. So after "replace A, wait for A,
 	// replace B", a wait for both doesn't count a failure again that the first wait has tolerated.
 	return withDefault(s.unawaitedStarts(op), op.Slots, s.lastStartBefore(op))

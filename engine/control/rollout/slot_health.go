@@ -8,6 +8,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/state/presence"
+	"orch/internal/span"
 )
 
 // A wait for health judges each of its slots by the slot's task of the target version. The slot has failed if such a
@@ -63,10 +64,15 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 		}
 		return s.examineUnready(op, slot, t, waitsSince)
 	}
-	if healthyAt := s.endOfDuration(op, state.ReadySince(t, s.now)); s.now.Before(healthyAt) {
+	if healthyAt := s.healthyAt(op, t); s.now.Before(healthyAt) {
 		return slotHealth{verdict: slotWaiting, until: healthyAt}
 	}
 	return slotHealth{verdict: slotDone}
+}
+
+// healthyAt returns when a task that serves has done so for the duration of a wait.
+func (s *step) healthyAt(op *api.Op, t *api.Task) time.Time {
+	return s.endOfDuration(op, span.Later(state.ReadySince(t, s.now), s.admittedAt()))
 }
 
 // examineUnready decides whether a task that isn't ready has run out of time. t is nil if it doesn't exist yet.

@@ -80,6 +80,16 @@ func (s *step) serves(slot *api.Slot, version string) bool {
 	return state.IsServingReachable(s.wantedTask(slot.Id, version))
 }
 
+// servingTask returns any task of a version that serves and is reachable, or nil.
+func (s *step) servingTask(version string) *api.Task {
+	for t := range s.view.EachTaskOf(s.svc.Id) {
+		if t.Version == version && state.IsServingReachable(t) {
+			return t
+		}
+	}
+	return nil
+}
+
 func ids(slots []*api.Slot) []string {
 	all := make([]string, len(slots))
 	for i, s := range slots {

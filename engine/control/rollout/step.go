@@ -23,6 +23,9 @@ import (
 type World struct {
 	Strategy Strategy
 	Prober   Prober
+	// IsObserved reports whether Prober knows the requests and the memory of a service's tasks. It may be nil: in a
+	// plan, no request fails and memory never runs out, so nothing has to be asked.
+	IsObserved func(service string) bool
 }
 
 // Step returns the next change of r, or nil if there is nothing to do until wake (zero: until
@@ -141,10 +144,13 @@ type step struct {
 	world    World
 	loaded   *slotLists  // the cache of lists
 	attended *attendance // the cache of attendance
+	admitted *time.Time  // the cache of admittedAt
 	now      time.Time
 	hours    map[string]*hours.Hours // a cache of parsed hours, by Op.During; nil for invalid ones
 	out      *api.RolloutAdvance     // the change that Step returns
 }
+
+func (s *step) isObserved() bool { return s.world.IsObserved != nil && s.world.IsObserved(s.svc.Id) }
 
 func (s *step) openOp() *api.Op {
 	if n := len(s.rollout.Journal); n > 0 && s.rollout.Journal[n-1].EndedAt == nil {

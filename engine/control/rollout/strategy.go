@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // Question is everything that a strategy's next op depends on. It holds neither the time nor
@@ -57,10 +58,12 @@ type ProbeOf struct {
 	Service string   // id
 	Tasks   []string // ids of ready tasks of the new version, for exec
 	Count   *Count   // only for a probe of type count
+	Visit   *Visit   // only for a probe of type visit
+	Memory  *Memory  // only for a probe of type room
 }
 
-// Library is the strategy of policies that don't name one.
-const Library = "@orch//rollout.star:rolling"
+// Library is the strategy of stored policies that don't name one.
+const Library = spec.Rolling
 
 // APIVersion is the version of the ops that this engine knows. Version 2 has added the op snapshot; rollouts that
 // don't declare one still have version 1.

@@ -43,7 +43,16 @@ func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
 		s.addLostNodes(batch.failed)
 	}
 	tooManyFailed := len(batch.failed) > max(int(op.MaxFailed), 0)
-	if len(batch.waiting) > 0 && !tooManyFailed {
+	isWaiting := len(batch.waiting) > 0
+	if !tooManyFailed && s.watchesRequests(op) {
+		hasPassed, nextCount := s.watchBatch(op, isWaiting)
+		if s.out.End != nil {
+			return time.Time{} // the new version fails requests
+		}
+		isWaiting = !hasPassed
+		batch.wake = span.Earlier(batch.wake, nextCount)
+	}
+	if isWaiting && !tooManyFailed {
 		if hasNotedStops {
 			s.out.Update = op
 		}

@@ -105,6 +105,10 @@ func (s *step) openOpText(op *api.Op) string {
 		return fmt.Sprintf("analyzing %s: %d of %d samples", ProbeText(op.Probe), len(op.Samples), op.Count)
 	case api.OpWatch:
 		return s.watchText(op)
+	case api.OpVisit:
+		return "sending a request to the " + op.Text + " version" + prefixed(": ", lastSample(op).Reason)
+	case api.OpRoom:
+		return "measuring the room for new tasks"
 	case api.OpSnapshot:
 		return "waiting for the snapshot of " + op.Text
 	case api.OpRun:
@@ -139,6 +143,9 @@ func (s *step) waitHealthyText(op *api.Op) string {
 	maps.DeleteFunc(batch.waiting, func(_, why string) bool { return why == "" })
 	if len(batch.waiting) > 0 {
 		return text + ": " + firstReason(batch.waiting)
+	}
+	if state.IsWatch(op) && state.TrafficOf(s.rollout).Steered {
+		return s.watchText(op) // the duration is only one of the trial's steps
 	}
 	return text
 }

@@ -28,20 +28,14 @@ const (
 // watch takes the next count of a watch once that is due, and judges it. Only the pause between counts needs a timer: a
 // stored op and the prober's result each cause another call.
 func (s *step) watch(op *api.Op) (wake time.Time) {
-	last := &api.Sample{At: op.BegunAt}
-	if len(op.Samples) > 0 {
-		last = op.Samples[0] // the only one
-	}
+	last := lastSample(op)
 	if due := nextCountAt(op, last); s.now.Before(due) {
 		return due
 	}
-	op.Watch = s.progressOf(op)
-	sample := s.count(op, last)
+	sample := s.recount(op)
 	if sample == nil {
 		return time.Time{}
 	}
-	op.Samples = []*api.Sample{sample}
-	s.markSilent(op.Watch, sample.SilentNodes...)
 	switch {
 	case !sample.Ok:
 		s.retryCount(op, last, sample)
@@ -51,6 +45,25 @@ func (s *step) watch(op *api.Op) (wake time.Time) {
 		s.judgeCount(op, sample)
 	}
 	return time.Time{}
+}
+
+// lastSample returns the only sample that an op keeps, or an empty one from its beginning.
+func lastSample(op *api.Op) *api.Sample {
+	if len(op.Samples) == 0 {
+		return &api.Sample{At: op.BegunAt}
+	}
+	return op.Samples[0]
+}
+
+// recount gives an op a new count, and returns that. It returns nil if the requests are still being counted.
+func (s *step) recount(op *api.Op) *api.Sample {
+	op.Watch = s.progressOf(op)
+	sample := s.count(op, lastSample(op))
+	if sample != nil {
+		op.Samples = []*api.Sample{sample}
+		s.markSilent(op.Watch, sample.SilentNodes...)
+	}
+	return sample
 }
 
 // judgeCount ends a watch if its newest count decides it, and otherwise stores that count.

@@ -23,7 +23,9 @@ type Count struct {
 	traffic.Question
 	NewVersion, OldVersion string
 	IsMirrored             bool // the new version only gets copies of requests, so those are compared
-	Now                    time.Time
+	// IgnoresRefusals leaves out the attempts that no client has noticed, as when a task doesn't listen yet.
+	IgnoresRefusals bool
+	Now             time.Time
 	// Baseline is what the previous count knew of the old version. It stands in if the proxies have restarted since.
 	Baseline *api.TrafficCount
 	// Tasks are the service's tasks, and SilentAt has when their nodes last failed to answer, by node id.
@@ -54,6 +56,9 @@ func (c *Count) Judge(toNew, toOld []*api.TrafficCount, silent []string) *api.Sa
 		}
 		newVersion.ExcuseUnreachable(t.Id, silentAt)
 		oldVersion.ExcuseUnreachable(t.Id, silentAt)
+	}
+	if c.IgnoresRefusals {
+		newVersion = newVersion.SeenByClients()
 	}
 	verdict := traffic.Judge(c.Question, newVersion, oldVersion)
 	if c.Method == traffic.SideBySide && verdict.Finding == "" {
@@ -117,8 +122,8 @@ func (s *step) withLostNodes(silent []string) []string {
 func (s *step) nextCount(op *api.Op) *Count {
 	c := &Count{
 		NewVersion: s.rollout.ToVersion, OldVersion: s.rollout.FromVersion, Now: s.now,
-		IsMirrored: state.TrafficOf(s.rollout).Mirror > 0,
-		Tasks:      s.view.TasksOf(s.svc.Id), SilentAt: map[string]time.Time{},
+		IsMirrored: state.TrafficOf(s.rollout).Mirror > 0, IgnoresRefusals: op.Kind == api.OpWaitHealthy,
+		Tasks: s.view.TasksOf(s.svc.Id), SilentAt: map[string]time.Time{},
 	}
 	for node, at := range op.Watch.SilentAt {
 		c.SilentAt[node] = at.AsTime()
@@ -132,6 +137,9 @@ func (s *step) nextCount(op *api.Op) *Count {
 
 // comparison returns how a watch compares the versions now, and from when on.
 func (s *step) comparison(op *api.Op) (traffic.Method, time.Time) {
+	if op.Kind == api.OpWaitHealthy {
+		return s.comparisonInWait(op)
+	}
 	if since := op.Watch.RecheckSince; since != nil {
 		return traffic.Recheck, since.AsTime().Add(shiftTime)
 	}

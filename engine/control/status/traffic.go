@@ -11,7 +11,7 @@ func trafficSplit(v state.View, r *api.Rollout) *api.TrafficSplit {
 	set := state.TrafficOf(r)
 	split := &api.TrafficSplit{Steered: set.Steered}
 	for _, t := range v.TasksOf(r.ServiceId) {
-		if state.RotationOf(t) != state.In { // it isn't in rotation
+		if state.RotationOf(t) != state.In || (set.Withheld && t.Version == r.ToVersion) {
 			continue
 		}
 		if t.Version == r.ToVersion {

@@ -94,7 +94,7 @@ func isTooEarly(r *api.Rollout, requests traffic.Version, now time.Time) bool {
 	if r.Outcome != "" || r.Phase != api.PhaseForward {
 		return false
 	}
-	isWatched := len(r.Journal) > 0 && r.Journal[len(r.Journal)-1].Kind == api.OpWatch
+	isWatched := len(r.Journal) > 0 && state.IsWatch(r.Journal[len(r.Journal)-1])
 	return isWatched || requests.IsWarmingUp(now)
 }
 

@@ -24,5 +24,8 @@ var Lingers = with0("lingers", "scaled away: finishing its last connections and 
 // LingersAfterMove is like Lingers for a task whose slot has moved for a better balance.
 var LingersAfterMove = with0("lingers_after_move", "moved: finishing its last connections and requests")
 
+// LingersAfterUpdate is like Lingers for a task that a new version has replaced.
+var LingersAfterUpdate = with0("lingers_after_update", "replaced: finishing its last requests")
+
 // Spare is the wait of a task that a lower count doesn't stop yet; see state.IsSpare.
 var Spare = with0("spare", "it stops once the new version has succeeded")

@@ -29,7 +29,7 @@ def test_scaling_is_neither_an_outage_nor_a_surge(t):
     t.eq((s.max_unavailable("web"), s.max_surge("web"), s.running("web")), (0, 0, 1))
 
 def test_the_count_falls_only_after_a_rollout(t):
-    s = simulate(t, {"0s": 700, "1s": 70}, before = None, start = {"web": "1m"})
+    s = simulate(t, {"0s": 700, "1s": 70}, before = None, start = {"web": "4m"})
     t.true(s.duration > 10 * 60)
     t.true(counts(s)[0][0] >= s.duration + 5 * 60 - 2)
     t.eq((s.release, s.scaling("web").count), ("succeeded", 1))

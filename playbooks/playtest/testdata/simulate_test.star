@@ -19,10 +19,10 @@ def test_a_dependency_comes_first(t):
     t.eq((s.max_unavailable("db"), s.max_surge("db")), (1, 0))
 
 def test_ops_have_all_fields(t):
-    op = t.simulate("shop.star").ops("web")[3]
-    t.eq((op.kind, op.slots, op.ended - op.at), ("wait_healthy", ["web.1"], 5))
+    op = t.simulate("shop.star").ops("db")[-2]
+    t.eq((op.kind, op.slots, op.ended - op.at), ("wait_healthy", ["db.1"], 1))
     t.eq((op.ok, op.reason, op.failed), (True, "", []))
-    t.eq(op.text, "wait_healthy web.1 for 5s")
+    t.eq(op.text, "wait_healthy db.1 for 1s")
     t.eq(len(op.nodes), 1)
 
 def test_before_says_what_differs(t):

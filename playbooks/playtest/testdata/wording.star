@@ -11,7 +11,7 @@ updates = {
     "": rollout(),
     "hangs": rollout(strategy = hangs),
     "gives_up": rollout(strategy = gives_up),
-    "bakes": rollout(monitor = "2m", deadline = "1m"),
+    "bakes": rollout(parallelism = 1, monitor = "2m", deadline = "1m"),
 }
 web = service("web", image = "web:2", replicas = 2, update = updates[param("update", default = "", doc = "of web")])
 seed = job("seed", image = "seed:2", timeout = "1m", depends_on = [ready(web)])

@@ -1,0 +1,93 @@
+package ingress
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+)
+
+// sniffedSite publishes a task as tcp, and returns the address. The task responds with as many bytes as it has got.
+func sniffedSite(t *testing.T, p *Publisher, reach func(*api.Target) *api.Target) string {
+	task := served(t, "v", false, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		switch r.URL.Path {
+		case "/error":
+			w.WriteHeader(http.StatusInternalServerError)
+		case "/abort":
+			panic(http.ErrAbortHandler)
+		case "/hang":
+			<-r.Context().Done()
+		}
+		_, _ = w.Write(body)
+	}))
+	return publishTCP(t, p, task, reach)
+}
+
+func publishTCP(t *testing.T, p *Publisher, task *api.Target, reach func(*api.Target) *api.Target) string {
+	port := uint32(netip.MustParseAddrPort(task.Address).Port())
+	target := reach(task)
+	target.Version, target.Port = "v", port
+	at := free(t)
+	dialable(t, p, onHTTP(free(t))) // the publisher runs
+	r := on(at, target)
+	r.Service = "s/web"
+	p.Publish([]*api.Route{r})
+	return at
+}
+
+func directly(task *api.Target) *api.Target { return task }
+
+func httpPortsOf(p *Publisher) []uint32 {
+	return p.Traffic(&api.TrafficQuery{Service: "s/web"}).HttpPorts
+}
+
+func TestRequestsOnATCPPortAreEntered(t *testing.T) {
+	there := newOtherNode(t)
+	for name, reach := range map[string]func(*api.Target) *api.Target{"directly": directly, "relayed": there.target} {
+		t.Run(name, func(t *testing.T) {
+			p := start(t)
+			p.Dial = there.dial
+			at := sniffedSite(t, p, reach)
+			require.Empty(t, httpPortsOf(p))
+			c, err := net.Dial("tcp", at)
+			require.NoError(t, err)
+			defer c.Close()
+			in := bufio.NewReader(c)
+			bulk := strings.Repeat("HTTP/1.1 500 in a body\r\n", 200_000) // large enough to be spliced
+			for _, x := range []struct{ path, body string }{{"/error", ""}, {"/", bulk}, {"/error", "x"}, {"/", ""}} {
+				request, err := http.NewRequest(http.MethodPost, "http://a"+x.path, strings.NewReader(x.body))
+				require.NoError(t, err)
+				require.NoError(t, request.Write(c))
+				response, err := http.ReadResponse(in, request)
+				require.NoError(t, err)
+				body, err := io.ReadAll(response.Body)
+				require.NoError(t, err)
+				require.True(t, string(body) == x.body, "the body has changed")
+			}
+			awaitEntries(t, p, "v", entries{served: 2, failed: 2})
+			require.Len(t, httpPortsOf(p), 1)
+
+			require.Equal(t, "nothing", exchanged(t, net.Dial, at, "GET /abort HTTP/1.1\r\nHost: a\r\n\r\n"))
+			_, err = io.WriteString(c, "GET /hang HTTP/1.1\r\nHost: a\r\n\r\n")
+			require.NoError(t, err)
+			awaitEntries(t, p, "v", entries{served: 2, failed: 3, open: 1})
+		})
+	}
+}
+
+func TestRequestToAnotherProtocolIsNoFailure(t *testing.T) {
+	p := start(t)
+	at := publishTCP(t, p, to(echo(t, "a"))[0], directly)
+	const request = "GET / HTTP/1.1\r\n\r\n"
+	require.Equal(t, "a:"+request, ask(t, at, request))
+	awaitEntries(t, p, "v", entries{served: 1})
+	require.Empty(t, httpPortsOf(p))
+}

@@ -1,0 +1,65 @@
+package state
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// During a trial, the tasks that a rollout has replaced keep running beside their successors, so that a rollback only
+// has to switch the traffic. The default strategy begins with one.
+
+// TrialSet is the command set since which all engines know trials, and the other steps of spec.Automatic.
+const TrialSet = 15
+
+// updatePolicy returns the policy with which a release updates a service.
+func (w *writer) updatePolicy(d declaredService) *api.RolloutPolicy {
+	declared := d.spec.Update
+	if declared == nil || !spec.HasDefaultStrategy(declared) {
+		return declared
+	}
+	if w.set < TrialSet || !spec.HasAutomatic(w.Bundle(d.release.BundleHash)) {
+		return declared
+	}
+	p := proto.CloneOf(declared)
+	p.Strategy = spec.Automatic
+	return p
+}
+
+// IsOnTrial reports whether a rollout, which may be nil, keeps the tasks that it has replaced.
+func IsOnTrial(r *api.Rollout) bool {
+	return isHeadingForward(r) && !r.Plain && isTrial(lastTrafficOp(r))
+}
+
+func isTrial(trafficOp *api.Op) bool { return trafficOp.GetText() == api.Trial }
+
+// IsWithheld reports whether a task is ready, but no client may reach it yet.
+func (v View) IsWithheld(t *api.Task) bool {
+	if t.RolloutId == "" {
+		return false
+	}
+	r := v.Rollout(v.Service(t.ServiceId).GetRolloutId())
+	return t.Version == r.GetToVersion() && TrafficOf(r).Withheld
+}
+
+// cancelTrial returns slots to the tasks that a trial has kept, before its rollout is superseded or starts over.
+// Otherwise those would stop, and leave all clients to a version that hasn't passed. r may be nil.
+func (w *writer) cancelTrial(r *api.Rollout) {
+	if !IsOnTrial(r) {
+		return
+	}
+	isKept := func(t *api.Task) bool { return t.Version != r.ToVersion && Serving(t) }
+	for _, slot := range w.SlotsOf(r.ServiceId) {
+		tasks := w.TasksIn(slot.Id)
+		i := slices.IndexFunc(tasks, isKept)
+		if slot.Version != r.ToVersion || i < 0 {
+			continue
+		}
+		slot = proto.CloneOf(slot)
+		slot.Version, slot.RolloutId = tasks[i].Version, tasks[i].RolloutId
+		w.put(slotTable, slot)
+	}
+}
