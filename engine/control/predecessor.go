@@ -38,7 +38,10 @@ func (p *planner) predecessorOf(pl servicePlan, t *api.Task, op slotOperation) s
 // the old task for its room would then restart one replica after the other for a fault that is elsewhere.
 func (p *planner) mayShareOutage(t, old *api.Task) bool {
 	isOnlyUnready := old.Version == t.Version && state.HasTurnedUnready(old)
-	return isOnlyUnready && !slices.ContainsFunc(p.view.TasksOf(t.ServiceId), state.Serving)
+	if !isOnlyUnready || !p.view.IsSelfHealing(p.view.Service(t.ServiceId)) {
+		return false
+	}
+	return !slices.ContainsFunc(p.view.TasksOf(t.ServiceId), state.Serving)
 }
 
 // liveTasks has the live tasks in a service's plan, except for those that linger after they were scaled away. The plan
