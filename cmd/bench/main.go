@@ -5,7 +5,7 @@
 //	bench [-orch bin/orch] [-rounds 5] [-only eval,compose,start,rollouts,idle,heal,update]
 //	bench -cluster [-orch bin/orch] [-rounds 3] [-only bare,swarm,orch,starts,idle,volumes,move,memory,faults,images]
 //	               [-only backups,backup-speed,backup-faults]
-//	               [-only rollback,overload] [-replicas 12]
+//	               [-only defaults,rollback,overload] [-replicas 12]
 //	               [-only postgres,postgres-updates,postgres-faults]
 //	               [-only scaling,asleep,wake,cycles,step] [-cycles 100]
 //	               [-megabytes 2000]

@@ -31,8 +31,8 @@ const (
 type Config struct {
 	Orch   string // the binary
 	Rounds int    // of fast measurements; slow ones have one. Default 3
-	// Only is a comma-separated list of "bare", "swarm", "orch", "hang", "images", "volumes", which stands for "move",
-	// "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback",
+	// Only is a comma-separated list of "defaults", "bare", "swarm", "orch", "hang", "images", "volumes", which stands
+	// for "move", "memory" and "faults", "scaling", which stands for "asleep", "wake", "cycles" and "step", "rollback",
 	// "overload", and "postgres", which stands for "postgres-updates" and "postgres-faults".
 	// Empty: all. With "starts" in it, Swarm and orch only create, update and replace containers. With "idle",
 	// they only create containers and then idle. "idle" alone stands for "swarm,orch,idle".
@@ -79,6 +79,7 @@ func Run(ctx context.Context, c Config) error {
 			fmt.Fprintf(os.Stderr, "bench: skipping %s: %v\n", s.name, err)
 		}
 	}
+	raced, raceErr := defaults(ctx, c, rounds)
 	starts, startErr := turns(ctx, c, rounds)
 	f, err := volumes(ctx, c, rounds)
 	pushes, pushErr := images(ctx, c, rounds)
@@ -87,7 +88,7 @@ func Run(ctx context.Context, c Config) error {
 	undone, rollbackErr := rollbacks(ctx, c, rounds)
 	overloaded, overloadErr := overloads(ctx, c, rounds)
 	survived, postgresErr := failovers(ctx, c, rounds)
-	err = errors.Join(startErr, err, pushErr, backupErr, scaleErr, rollbackErr, overloadErr, postgresErr)
+	err = errors.Join(raceErr, startErr, err, pushErr, backupErr, scaleErr, rollbackErr, overloadErr, postgresErr)
 	isMeasured := len(t.took) > 0
 	if isMeasured {
 		err = errors.Join(err, t.print(c.Out))
@@ -96,7 +97,7 @@ func Run(ctx context.Context, c Config) error {
 		title string
 		figures
 	}{
-		{"12 REPLICAS BESIDE DOCKER ALONE", starts},
+		{"UPDATES WITHOUT ANY OPTION", raced}, {"12 REPLICAS BESIDE DOCKER ALONE", starts},
 		{"POSTGRESQL MOVES UNDER LOAD", f}, {"BACKUPS OF POSTGRESQL", kept},
 		{"IMAGES FROM A LAPTOP TO 3 HOSTS", pushes}, {"AUTOSCALING AND SLEEP", scaled},
 		{"ROLLBACK --NOW UNDER LOAD", undone}, {"AN OVERLOADED DOCKER", overloaded},
