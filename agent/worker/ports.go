@@ -115,6 +115,5 @@ func notListening(ports []uint32) string {
 	for _, port := range ports {
 		numbers = append(numbers, strconv.Itoa(int(port)))
 	}
-	return fmt.Sprintf("it doesn't listen on port %s yet, unlike the task before it; health.none() skips this",
-		strings.Join(numbers, " or "))
+	return fmt.Sprintf("it doesn't listen on port %s yet", strings.Join(numbers, " or "))
 }

@@ -118,8 +118,10 @@ def _update_first(r, slots, order, monitor, grows):
         return failure
 
     # Shares of the traffic need old tasks that stay.
-    keeps_old_tasks = order != "stop-first" or len(slots) < r.replicas
-    if grows or (leaders == slots and keeps_old_tasks):
+    if leaders == slots and order == "stop-first" and len(slots) == r.replicas:
+        r.traffic(new = None)
+        return _failure(r.wait_healthy(slots, min_healthy = monitor, error_rate = _ERROR_RATE))
+    if grows or leaders == slots:
         failure = _grow(r, leaders, slots, order, monitor, steers = serves_http)
     else:
         r.traffic(new = None, trial = True)
@@ -164,10 +166,14 @@ def _grow(r, leaders, slots, order, monitor, steers):
         healthy = r.wait_healthy(awaited, min_healthy = age, error_rate = _ERROR_RATE)
         if not healthy.ok:
             return healthy
-    if grace:
-        r.traffic(new = 100, trial = True)
-        r.pause(grace)
-    return _failure(r.wait_healthy(slots))
+    if not grace:
+        return _failure(r.wait_healthy(slots))
+    r.traffic(new = 100, trial = True)
+    r.pause(grace)
+    failure = _failure(r.wait_healthy(slots))
+    if not failure:
+        r.traffic(new = 100)  # the old tasks leave before the split does, or they would serve some more pages
+    return failure
 
 def _failure(result):
     """Returns a result if it has failed, and otherwise None."""

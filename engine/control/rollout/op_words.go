@@ -234,7 +234,7 @@ func trafficWords(op *api.Op) (w opWords) {
 	w.args = fmt.Sprintf("new = %d", op.Count) + optionalArg("mirror", op.Mirror)
 	if op.Count == api.EvenShare {
 		w.label = " spread evenly"
-		w.sentence = "Spread the traffic evenly, and let replaced tasks stop"
+		w.sentence = "Spread the traffic over all tasks that stay"
 		w.args = "new = None"
 	}
 	if op.Text == api.Trial {

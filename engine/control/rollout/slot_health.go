@@ -93,8 +93,15 @@ func (s *step) examineUnready(op *api.Op, slot *api.Slot, t *api.Task, waitsSinc
 	why := "wasn't ready in time" + because
 	if s.rollout.To.GetComposeProject() != "" && state.IsUnready(t) {
 		why += UnlikeCompose
+	} else if state.IsUnready(t) && awaitsPorts(t, s.targetSpec()) {
+		why += " (the task before it did; if the port only opens on demand, set health = health.none())"
 	}
 	return slotHealth{verdict: slotFailed, why: why}
+}
+
+// awaitsPorts reports whether a task's ports stand in for its health check.
+func awaitsPorts(t *api.Task, declared *api.ServiceSpec) bool {
+	return len(t.AwaitedPorts) > 0 && declared.GetTask().GetHealth() == nil && t.Status.GetImageHealth() == nil
 }
 
 // examineAbsent is like examineUnready for a slot that gets no task until its node returns.
