@@ -109,13 +109,8 @@ func (p *progress) applyExcuses(v state.View, c Count) traffic.Version {
 // excuseSharedOutage excuses the rest of an outage in which a watch has seen the old version fail too. Once the old
 // tasks are gone, it would look like the new version's fault.
 func (p *progress) excuseSharedOutage(c Count) {
-	var last *api.Sample
-	for _, op := range p.rollout.Journal {
-		if op.Kind == api.OpWatch && len(op.Samples) > 0 {
-			last = op.Samples[0]
-		}
-	}
-	if last.GetFinding() != api.FindingBothFailing {
+	last := sharedOutageIn(p.rollout)
+	if last == nil {
 		return
 	}
 	end, hasRecovered := c.current.Since(last.At.AsTime()).RecoveredAt()
@@ -124,4 +119,25 @@ func (p *progress) excuseSharedOutage(c Count) {
 	}
 	p.excusedUntil = span.Later(p.excusedUntil, end)
 	p.hasRecovered = hasRecovered
+}
+
+// sharedOutageIn returns the count in which a rollout has last seen both versions fail, or nil.
+func sharedOutageIn(r *api.Rollout) *api.Sample {
+	for _, op := range slices.Backward(r.Journal) {
+		if !state.IsWatch(op) || len(op.Samples) == 0 {
+			continue
+		}
+		sample := op.Samples[0]
+		if sample.Finding == api.FindingBothFailing {
+			return sample
+		}
+		if op.Kind == api.OpWatch {
+			return nil // a standby rechecks its failures, so its last count decides
+		}
+		// A wait has no recheck, but old tasks that serve beside the new ones.
+		if 2*sample.OldFailures > sample.OldRequests {
+			return sample
+		}
+	}
+	return nil
 }
