@@ -117,18 +117,24 @@ part.race-all = -p 4 $(call except,./...,$(raceless))
 part.hosts = ./cmd/e2e/hosts $(if $(RUN),,-args -core)
 part.others = -p 1 $(others)
 RACE ?= $(filter race race-all,$(PART))
+parts := default programs race race-all hosts others
+ifneq ($(filter-out $(parts) ./% orch/%,$(PART)),)
+$(error PART must be one of $(parts), or packages such as ./engine/state)
+endif
+results = bin/test$(if $(filter $(parts),$(1)),-$(1)).json
 
 # $(call run-tests,PART) runs `go test`, and keeps the results in bin/test-PART.json, or bin/test.json for a list.
 # A pattern that is copied from the source of a Markdown table has \| for |, and would select none.
 run-tests = $(test-env) $(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0) \
 	go tool gotestsum --format pkgname --format-hide-empty-pkg $(if $(filter race,$(1)),--hide-summary skipped) \
-	--jsonfile bin/test$(if $(part.$(1)),-$(1)).json -- -vet=off -timeout 8h $(if $(RACE),-race) \
+	--jsonfile $(call results,$(1)) -- -vet=off -timeout 8h $(if $(RACE),-race) \
 	$(if $(RUN),-run '$(subst \|,|,$(value RUN))') $(if $(PARALLEL),-parallel $(PARALLEL)) \
 	$(or $(part.$(1)),-p 1 $(1))
 
-test: $(test-programs) ## the playbooks, the packages and the README's commands; or PART=programs, race, hosts or ./PACKAGE
+test: $(test-programs) ## the playbooks, the packages and the README's commands; or PART=programs, race, hosts, others or ./PACKAGE, and RUN=TEST
 	$(if $(PART),,bin/orch test playbooks/*_test.star)
 	@$(call run-tests,$(or $(PART),default))
+	$(if $(RUN),@grep -q '"Action":"run"' $(call results,$(or $(PART),default)) || { echo 'RUN matches no test'; exit 1; })
 
 test-changed: ## the tests outside CI that your changes since BASE=main call for; DRY=1 only prints them
 	@go run ./cmd/changed -base '$(or $(BASE),main)' $(if $(filter-out 0,$(DRY)),-dry-run) \
