@@ -2376,9 +2376,12 @@ func (x *Endpoint) GetUnreachable() bool {
 
 // Followed reports the state of a node's data plane. It is sent after each change.
 type Followed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                                                                 // of the newest Endpoints in effect on the node
-	InFlight      map[string]uint32      `protobuf:"bytes,2,rep,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // connections or requests from this node, by draining task; without zeros
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Epoch    uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                                                                 // of the newest Endpoints in effect on the node
+	InFlight map[string]uint32      `protobuf:"bytes,2,rep,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // connections or requests from this node, by draining task; without zeros
+	// The part of in_flight that is known to be HTTP requests. On a tcp port, only those count that had begun when the
+	// task left the rotation.
+	Requests      map[string]uint32 `protobuf:"bytes,3,rep,name=requests,proto3" json:"requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2423,6 +2426,13 @@ func (x *Followed) GetEpoch() uint64 {
 func (x *Followed) GetInFlight() map[string]uint32 {
 	if x != nil {
 		return x.InFlight
+	}
+	return nil
+}
+
+func (x *Followed) GetRequests() map[string]uint32 {
+	if x != nil {
+		return x.Requests
 	}
 	return nil
 }
@@ -6797,11 +6807,15 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eRoleSinceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x9b\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x9b\x02\n" +
 	"\bFollowed\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12<\n" +
-	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
+	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x12A\n" +
+	"\brequests\x18\x03 \x03(\v2\x1f.orch.v1.Followed.RequestsEntryB\x04\x88\xb5\x18\x0fR\brequests\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
+	"\rRequestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xc6\t\n" +
 	"\x03Ask\x12\x0e\n" +
@@ -7184,7 +7198,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -7265,66 +7279,67 @@ var file_engine_api_agent_proto_goTypes = []any{
 	nil,                           // 76: orch.v1.Endpoint.AddressesEntry
 	nil,                           // 77: orch.v1.Endpoint.RoleSinceEntry
 	nil,                           // 78: orch.v1.Followed.InFlightEntry
-	nil,                           // 79: orch.v1.VisitQuery.HeadersEntry
-	(*ReportStatus)(nil),          // 80: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 81: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 82: orch.v1.BackupReport
-	(*Wake)(nil),                  // 83: orch.v1.Wake
-	(*TaskStatus)(nil),            // 84: orch.v1.TaskStatus
-	(*Membership)(nil),            // 85: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 86: google.protobuf.Duration
-	(TaskDesired)(0),              // 87: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 88: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 89: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 90: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 91: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 92: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 93: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 94: orch.v1.Tracing
-	(*Maintenance)(nil),           // 95: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 96: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 97: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 98: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 99: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 100: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 101: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 102: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 103: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 104: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 105: orch.v1.LoadQuery
-	(*RegistryLoginQuery)(nil),    // 106: orch.v1.RegistryLoginQuery
-	(*TagQuery)(nil),              // 107: orch.v1.TagQuery
-	(*HistoryQuery)(nil),          // 108: orch.v1.HistoryQuery
-	(*FileRef)(nil),               // 109: orch.v1.FileRef
-	(*Volume)(nil),                // 110: orch.v1.Volume
-	(*StaleFiles)(nil),            // 111: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 112: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 113: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 114: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 115: orch.v1.LoadReport
-	(*Symptom)(nil),               // 116: orch.v1.Symptom
-	(*RegistryLoginCheck)(nil),    // 117: orch.v1.RegistryLoginCheck
-	(*TagAnswer)(nil),             // 118: orch.v1.TagAnswer
-	(*NodeHistory)(nil),           // 119: orch.v1.NodeHistory
-	(*BackupRun)(nil),             // 120: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 121: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 122: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 123: orch.v1.HealthCheck
-	(*DiskPoint)(nil),             // 124: orch.v1.DiskPoint
+	nil,                           // 79: orch.v1.Followed.RequestsEntry
+	nil,                           // 80: orch.v1.VisitQuery.HeadersEntry
+	(*ReportStatus)(nil),          // 81: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 82: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 83: orch.v1.BackupReport
+	(*Wake)(nil),                  // 84: orch.v1.Wake
+	(*TaskStatus)(nil),            // 85: orch.v1.TaskStatus
+	(*Membership)(nil),            // 86: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 87: google.protobuf.Duration
+	(TaskDesired)(0),              // 88: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 89: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 90: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 91: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 92: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 93: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 94: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 95: orch.v1.Tracing
+	(*Maintenance)(nil),           // 96: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 97: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 98: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 99: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 100: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 101: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 102: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 103: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 104: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 105: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 106: orch.v1.LoadQuery
+	(*RegistryLoginQuery)(nil),    // 107: orch.v1.RegistryLoginQuery
+	(*TagQuery)(nil),              // 108: orch.v1.TagQuery
+	(*HistoryQuery)(nil),          // 109: orch.v1.HistoryQuery
+	(*FileRef)(nil),               // 110: orch.v1.FileRef
+	(*Volume)(nil),                // 111: orch.v1.Volume
+	(*StaleFiles)(nil),            // 112: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 113: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 114: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 115: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 116: orch.v1.LoadReport
+	(*Symptom)(nil),               // 117: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 118: orch.v1.RegistryLoginCheck
+	(*TagAnswer)(nil),             // 119: orch.v1.TagAnswer
+	(*NodeHistory)(nil),           // 120: orch.v1.NodeHistory
+	(*BackupRun)(nil),             // 121: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 122: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 123: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 124: orch.v1.HealthCheck
+	(*DiskPoint)(nil),             // 125: orch.v1.DiskPoint
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	80,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	81,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	81,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	82,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
 	59,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	20,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	30,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
 	35,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	82,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	83,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	81,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	84,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	83,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	84,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	82,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	85,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
@@ -7332,150 +7347,151 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	60,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
 	64,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	85,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	86,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
 	58,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	21,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	13,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
 	34,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
 	36,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	86,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	87,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	87,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	88,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	88,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	89,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
 	57,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	12,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	89,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	90,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
 	68,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	90,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	91,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	91,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	84,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	91,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	92,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	92,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	85,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
 	69,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
 	70,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	91,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	86,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	92,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	87,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	11,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
 	10,  // 43: orch.v1.Assignment.filled_folders:type_name -> orch.v1.FilledFolder
-	92,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	93,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	18,  // 45: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	19,  // 46: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	17,  // 47: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	16,  // 48: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	15,  // 49: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	93,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	94,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 51: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	14,  // 52: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	94,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	95,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	90,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	95,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	96,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	91,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
 	71,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	96,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	97,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
 	72,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
 	73,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
 	74,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
 	75,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	97,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	90,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	91,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
-	98,  // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	98,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	91,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	92,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
+	99,  // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
 	76,  // 66: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
 	77,  // 67: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
 	78,  // 68: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	40,  // 69: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	55,  // 70: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	38,  // 71: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	32,  // 72: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	31,  // 73: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	99,  // 74: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	44,  // 75: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	100, // 76: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	101, // 77: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	102, // 78: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	103, // 79: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	104, // 80: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	105, // 81: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	61,  // 82: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
-	22,  // 83: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
-	25,  // 84: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
-	28,  // 85: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
-	26,  // 86: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	106, // 87: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
-	107, // 88: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
-	108, // 89: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
-	23,  // 90: orch.v1.Ask.visit:type_name -> orch.v1.VisitQuery
-	79,  // 91: orch.v1.VisitQuery.headers:type_name -> orch.v1.VisitQuery.HeadersEntry
-	86,  // 92: orch.v1.VisitQuery.timeout:type_name -> google.protobuf.Duration
-	109, // 93: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	110, // 94: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	89,  // 95: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	111, // 96: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	41,  // 97: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	56,  // 98: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	39,  // 99: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	33,  // 100: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	49,  // 101: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	112, // 102: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	113, // 103: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	114, // 104: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	115, // 105: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	62,  // 106: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	116, // 107: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	29,  // 108: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	27,  // 109: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	117, // 110: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
-	118, // 111: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
-	119, // 112: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
-	24,  // 113: orch.v1.Answer.visit:type_name -> orch.v1.VisitResult
-	110, // 114: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	91,  // 115: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	110, // 116: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	33,  // 117: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	112, // 118: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	37,  // 119: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	120, // 120: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	121, // 121: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 122: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 123: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	86,  // 124: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	122, // 125: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	123, // 126: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	86,  // 127: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	42,  // 128: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	43,  // 129: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	86,  // 130: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	91,  // 131: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	86,  // 132: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	91,  // 133: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	47,  // 134: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	48,  // 135: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	91,  // 136: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	50,  // 137: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	53,  // 138: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	45,  // 139: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	54,  // 140: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	46,  // 141: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	124, // 142: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
-	52,  // 143: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	45,  // 144: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	51,  // 145: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
-	91,  // 146: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	86,  // 147: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	91,  // 148: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	63,  // 149: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	91,  // 150: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	91,  // 151: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	66,  // 152: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	91,  // 153: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 154: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	65,  // 155: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 156: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	67,  // 157: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	156, // [156:158] is the sub-list for method output_type
-	154, // [154:156] is the sub-list for method input_type
-	154, // [154:154] is the sub-list for extension type_name
-	154, // [154:154] is the sub-list for extension extendee
-	0,   // [0:154] is the sub-list for field type_name
+	79,  // 69: orch.v1.Followed.requests:type_name -> orch.v1.Followed.RequestsEntry
+	40,  // 70: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	55,  // 71: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	38,  // 72: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	32,  // 73: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	31,  // 74: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	100, // 75: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	44,  // 76: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	101, // 77: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	102, // 78: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	103, // 79: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	104, // 80: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	105, // 81: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	106, // 82: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	61,  // 83: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	22,  // 84: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
+	25,  // 85: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
+	28,  // 86: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
+	26,  // 87: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
+	107, // 88: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
+	108, // 89: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
+	109, // 90: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
+	23,  // 91: orch.v1.Ask.visit:type_name -> orch.v1.VisitQuery
+	80,  // 92: orch.v1.VisitQuery.headers:type_name -> orch.v1.VisitQuery.HeadersEntry
+	87,  // 93: orch.v1.VisitQuery.timeout:type_name -> google.protobuf.Duration
+	110, // 94: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	111, // 95: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	90,  // 96: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	112, // 97: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	41,  // 98: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	56,  // 99: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	39,  // 100: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	33,  // 101: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	49,  // 102: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	113, // 103: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	114, // 104: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	115, // 105: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	116, // 106: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	62,  // 107: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	117, // 108: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	29,  // 109: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	27,  // 110: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	118, // 111: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	119, // 112: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
+	120, // 113: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
+	24,  // 114: orch.v1.Answer.visit:type_name -> orch.v1.VisitResult
+	111, // 115: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	92,  // 116: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	111, // 117: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	33,  // 118: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	113, // 119: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	37,  // 120: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	121, // 121: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	122, // 122: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 123: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 124: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	87,  // 125: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	123, // 126: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	124, // 127: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	87,  // 128: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	42,  // 129: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	43,  // 130: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	87,  // 131: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	92,  // 132: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	87,  // 133: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	92,  // 134: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	47,  // 135: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	48,  // 136: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	92,  // 137: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	50,  // 138: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	53,  // 139: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	45,  // 140: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	54,  // 141: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	46,  // 142: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	125, // 143: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
+	52,  // 144: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	45,  // 145: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	51,  // 146: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
+	92,  // 147: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	87,  // 148: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	92,  // 149: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	63,  // 150: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	92,  // 151: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	92,  // 152: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	66,  // 153: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	92,  // 154: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 155: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	65,  // 156: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 157: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	67,  // 158: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	157, // [157:159] is the sub-list for method output_type
+	155, // [155:157] is the sub-list for method input_type
+	155, // [155:155] is the sub-list for extension type_name
+	155, // [155:155] is the sub-list for extension extendee
+	0,   // [0:155] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -7559,7 +7575,7 @@ func file_engine_api_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   80,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

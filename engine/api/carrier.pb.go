@@ -749,7 +749,8 @@ func (x *InFlightRequest) GetTasks() []string {
 
 type InFlightResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tasks         map[string]uint32      `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Tasks         map[string]uint32      `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`       // without zeros
+	Requests      map[string]uint32      `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Followed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -787,6 +788,13 @@ func (*InFlightResponse) Descriptor() ([]byte, []int) {
 func (x *InFlightResponse) GetTasks() map[string]uint32 {
 	if x != nil {
 		return x.Tasks
+	}
+	return nil
+}
+
+func (x *InFlightResponse) GetRequests() map[string]uint32 {
+	if x != nil {
+		return x.Requests
 	}
 	return nil
 }
@@ -1435,11 +1443,15 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"\rAdmitResponse\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\"'\n" +
 	"\x0fInFlightRequest\x12\x14\n" +
-	"\x05tasks\x18\x01 \x03(\tR\x05tasks\"\x88\x01\n" +
+	"\x05tasks\x18\x01 \x03(\tR\x05tasks\"\x8a\x02\n" +
 	"\x10InFlightResponse\x12:\n" +
-	"\x05tasks\x18\x01 \x03(\v2$.orch.v1.InFlightResponse.TasksEntryR\x05tasks\x1a8\n" +
+	"\x05tasks\x18\x01 \x03(\v2$.orch.v1.InFlightResponse.TasksEntryR\x05tasks\x12C\n" +
+	"\brequests\x18\x02 \x03(\v2'.orch.v1.InFlightResponse.RequestsEntryR\brequests\x1a8\n" +
 	"\n" +
 	"TasksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
+	"\rRequestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x0f\n" +
 	"\rTotalsRequest\"\x94\x01\n" +
@@ -1511,7 +1523,7 @@ func file_engine_api_carrier_proto_rawDescGZIP() []byte {
 	return file_engine_api_carrier_proto_rawDescData
 }
 
-var file_engine_api_carrier_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_engine_api_carrier_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_engine_api_carrier_proto_goTypes = []any{
 	(*HelloRequest)(nil),     // 0: orch.v1.HelloRequest
 	(*HelloResponse)(nil),    // 1: orch.v1.HelloResponse
@@ -1538,70 +1550,72 @@ var file_engine_api_carrier_proto_goTypes = []any{
 	(*EndRequest)(nil),       // 22: orch.v1.EndRequest
 	(*EndResponse)(nil),      // 23: orch.v1.EndResponse
 	nil,                      // 24: orch.v1.InFlightResponse.TasksEntry
-	nil,                      // 25: orch.v1.Inspection.UnreachedEntry
-	nil,                      // 26: orch.v1.CarrierEvent.MovedEntry
-	(*Route)(nil),            // 27: orch.v1.Route
-	(*NameCertificate)(nil),  // 28: orch.v1.NameCertificate
-	(*Target)(nil),           // 29: orch.v1.Target
-	(*ServiceTraffic)(nil),   // 30: orch.v1.ServiceTraffic
-	(*TaskTraffic)(nil),      // 31: orch.v1.TaskTraffic
-	(*Wake)(nil),             // 32: orch.v1.Wake
-	(*ClosedPort)(nil),       // 33: orch.v1.ClosedPort
-	(*Names)(nil),            // 34: orch.v1.Names
-	(*TrafficQuery)(nil),     // 35: orch.v1.TrafficQuery
-	(*LoadQuery)(nil),        // 36: orch.v1.LoadQuery
-	(*TrafficCount)(nil),     // 37: orch.v1.TrafficCount
-	(*LoadReport)(nil),       // 38: orch.v1.LoadReport
+	nil,                      // 25: orch.v1.InFlightResponse.RequestsEntry
+	nil,                      // 26: orch.v1.Inspection.UnreachedEntry
+	nil,                      // 27: orch.v1.CarrierEvent.MovedEntry
+	(*Route)(nil),            // 28: orch.v1.Route
+	(*NameCertificate)(nil),  // 29: orch.v1.NameCertificate
+	(*Target)(nil),           // 30: orch.v1.Target
+	(*ServiceTraffic)(nil),   // 31: orch.v1.ServiceTraffic
+	(*TaskTraffic)(nil),      // 32: orch.v1.TaskTraffic
+	(*Wake)(nil),             // 33: orch.v1.Wake
+	(*ClosedPort)(nil),       // 34: orch.v1.ClosedPort
+	(*Names)(nil),            // 35: orch.v1.Names
+	(*TrafficQuery)(nil),     // 36: orch.v1.TrafficQuery
+	(*LoadQuery)(nil),        // 37: orch.v1.LoadQuery
+	(*TrafficCount)(nil),     // 38: orch.v1.TrafficCount
+	(*LoadReport)(nil),       // 39: orch.v1.LoadReport
 }
 var file_engine_api_carrier_proto_depIdxs = []int32{
-	27, // 0: orch.v1.Published.routes:type_name -> orch.v1.Route
+	28, // 0: orch.v1.Published.routes:type_name -> orch.v1.Route
 	3,  // 1: orch.v1.Published.nodes:type_name -> orch.v1.RelayNode
 	4,  // 2: orch.v1.Published.reachable:type_name -> orch.v1.RelayTask
-	28, // 3: orch.v1.Published.certificates:type_name -> orch.v1.NameCertificate
-	29, // 4: orch.v1.RelayTask.transparent:type_name -> orch.v1.Target
-	27, // 5: orch.v1.PublishRequest.routes:type_name -> orch.v1.Route
-	27, // 6: orch.v1.PublishRequest.removed:type_name -> orch.v1.Route
+	29, // 3: orch.v1.Published.certificates:type_name -> orch.v1.NameCertificate
+	30, // 4: orch.v1.RelayTask.transparent:type_name -> orch.v1.Target
+	28, // 5: orch.v1.PublishRequest.routes:type_name -> orch.v1.Route
+	28, // 6: orch.v1.PublishRequest.removed:type_name -> orch.v1.Route
 	3,  // 7: orch.v1.PublishRequest.nodes:type_name -> orch.v1.RelayNode
 	4,  // 8: orch.v1.PublishRequest.reachable:type_name -> orch.v1.RelayTask
-	28, // 9: orch.v1.PublishRequest.certificates:type_name -> orch.v1.NameCertificate
+	29, // 9: orch.v1.PublishRequest.certificates:type_name -> orch.v1.NameCertificate
 	24, // 10: orch.v1.InFlightResponse.tasks:type_name -> orch.v1.InFlightResponse.TasksEntry
-	30, // 11: orch.v1.TotalsResponse.services:type_name -> orch.v1.ServiceTraffic
-	31, // 12: orch.v1.TotalsResponse.troubled:type_name -> orch.v1.TaskTraffic
-	25, // 13: orch.v1.Inspection.unreached:type_name -> orch.v1.Inspection.UnreachedEntry
-	19, // 14: orch.v1.CarrierEvent.records:type_name -> orch.v1.LogRecord
-	18, // 15: orch.v1.CarrierEvent.closed:type_name -> orch.v1.ClosedPorts
-	26, // 16: orch.v1.CarrierEvent.moved:type_name -> orch.v1.CarrierEvent.MovedEntry
-	32, // 17: orch.v1.CarrierEvent.wake:type_name -> orch.v1.Wake
-	33, // 18: orch.v1.ClosedPorts.ports:type_name -> orch.v1.ClosedPort
-	0,  // 19: orch.v1.CarrierService.Hello:input_type -> orch.v1.HelloRequest
-	6,  // 20: orch.v1.CarrierService.Publish:input_type -> orch.v1.PublishRequest
-	34, // 21: orch.v1.CarrierService.Resolve:input_type -> orch.v1.Names
-	5,  // 22: orch.v1.CarrierService.Admit:input_type -> orch.v1.Admission
-	10, // 23: orch.v1.CarrierService.InFlight:input_type -> orch.v1.InFlightRequest
-	35, // 24: orch.v1.CarrierService.Traffic:input_type -> orch.v1.TrafficQuery
-	12, // 25: orch.v1.CarrierService.Totals:input_type -> orch.v1.TotalsRequest
-	36, // 26: orch.v1.CarrierService.Load:input_type -> orch.v1.LoadQuery
-	14, // 27: orch.v1.CarrierService.Inspect:input_type -> orch.v1.InspectRequest
-	16, // 28: orch.v1.CarrierService.Watch:input_type -> orch.v1.WatchRequest
-	20, // 29: orch.v1.CarrierService.Retire:input_type -> orch.v1.RetireRequest
-	22, // 30: orch.v1.CarrierService.End:input_type -> orch.v1.EndRequest
-	1,  // 31: orch.v1.CarrierService.Hello:output_type -> orch.v1.HelloResponse
-	7,  // 32: orch.v1.CarrierService.Publish:output_type -> orch.v1.PublishResponse
-	8,  // 33: orch.v1.CarrierService.Resolve:output_type -> orch.v1.ResolveResponse
-	9,  // 34: orch.v1.CarrierService.Admit:output_type -> orch.v1.AdmitResponse
-	11, // 35: orch.v1.CarrierService.InFlight:output_type -> orch.v1.InFlightResponse
-	37, // 36: orch.v1.CarrierService.Traffic:output_type -> orch.v1.TrafficCount
-	13, // 37: orch.v1.CarrierService.Totals:output_type -> orch.v1.TotalsResponse
-	38, // 38: orch.v1.CarrierService.Load:output_type -> orch.v1.LoadReport
-	15, // 39: orch.v1.CarrierService.Inspect:output_type -> orch.v1.Inspection
-	17, // 40: orch.v1.CarrierService.Watch:output_type -> orch.v1.CarrierEvent
-	21, // 41: orch.v1.CarrierService.Retire:output_type -> orch.v1.RetireResponse
-	23, // 42: orch.v1.CarrierService.End:output_type -> orch.v1.EndResponse
-	31, // [31:43] is the sub-list for method output_type
-	19, // [19:31] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	25, // 11: orch.v1.InFlightResponse.requests:type_name -> orch.v1.InFlightResponse.RequestsEntry
+	31, // 12: orch.v1.TotalsResponse.services:type_name -> orch.v1.ServiceTraffic
+	32, // 13: orch.v1.TotalsResponse.troubled:type_name -> orch.v1.TaskTraffic
+	26, // 14: orch.v1.Inspection.unreached:type_name -> orch.v1.Inspection.UnreachedEntry
+	19, // 15: orch.v1.CarrierEvent.records:type_name -> orch.v1.LogRecord
+	18, // 16: orch.v1.CarrierEvent.closed:type_name -> orch.v1.ClosedPorts
+	27, // 17: orch.v1.CarrierEvent.moved:type_name -> orch.v1.CarrierEvent.MovedEntry
+	33, // 18: orch.v1.CarrierEvent.wake:type_name -> orch.v1.Wake
+	34, // 19: orch.v1.ClosedPorts.ports:type_name -> orch.v1.ClosedPort
+	0,  // 20: orch.v1.CarrierService.Hello:input_type -> orch.v1.HelloRequest
+	6,  // 21: orch.v1.CarrierService.Publish:input_type -> orch.v1.PublishRequest
+	35, // 22: orch.v1.CarrierService.Resolve:input_type -> orch.v1.Names
+	5,  // 23: orch.v1.CarrierService.Admit:input_type -> orch.v1.Admission
+	10, // 24: orch.v1.CarrierService.InFlight:input_type -> orch.v1.InFlightRequest
+	36, // 25: orch.v1.CarrierService.Traffic:input_type -> orch.v1.TrafficQuery
+	12, // 26: orch.v1.CarrierService.Totals:input_type -> orch.v1.TotalsRequest
+	37, // 27: orch.v1.CarrierService.Load:input_type -> orch.v1.LoadQuery
+	14, // 28: orch.v1.CarrierService.Inspect:input_type -> orch.v1.InspectRequest
+	16, // 29: orch.v1.CarrierService.Watch:input_type -> orch.v1.WatchRequest
+	20, // 30: orch.v1.CarrierService.Retire:input_type -> orch.v1.RetireRequest
+	22, // 31: orch.v1.CarrierService.End:input_type -> orch.v1.EndRequest
+	1,  // 32: orch.v1.CarrierService.Hello:output_type -> orch.v1.HelloResponse
+	7,  // 33: orch.v1.CarrierService.Publish:output_type -> orch.v1.PublishResponse
+	8,  // 34: orch.v1.CarrierService.Resolve:output_type -> orch.v1.ResolveResponse
+	9,  // 35: orch.v1.CarrierService.Admit:output_type -> orch.v1.AdmitResponse
+	11, // 36: orch.v1.CarrierService.InFlight:output_type -> orch.v1.InFlightResponse
+	38, // 37: orch.v1.CarrierService.Traffic:output_type -> orch.v1.TrafficCount
+	13, // 38: orch.v1.CarrierService.Totals:output_type -> orch.v1.TotalsResponse
+	39, // 39: orch.v1.CarrierService.Load:output_type -> orch.v1.LoadReport
+	15, // 40: orch.v1.CarrierService.Inspect:output_type -> orch.v1.Inspection
+	17, // 41: orch.v1.CarrierService.Watch:output_type -> orch.v1.CarrierEvent
+	21, // 42: orch.v1.CarrierService.Retire:output_type -> orch.v1.RetireResponse
+	23, // 43: orch.v1.CarrierService.End:output_type -> orch.v1.EndResponse
+	32, // [32:44] is the sub-list for method output_type
+	20, // [20:32] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_carrier_proto_init() }
@@ -1620,7 +1634,7 @@ func file_engine_api_carrier_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_carrier_proto_rawDesc), len(file_engine_api_carrier_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

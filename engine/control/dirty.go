@@ -103,7 +103,7 @@ func (d *Dirty) Note(p Pass) {
 // endpoint table, reported their tasks after a restart, or have other numbers of requests in flight.
 func (d *Dirty) noteProgress(f state.NodeProgress) {
 	if f.Applied == d.followed.Applied && f.Reports == d.followed.Reports &&
-		maps.Equal(f.InFlight, d.followed.InFlight) {
+		maps.Equal(f.InFlight, d.followed.InFlight) && maps.Equal(f.Requests, d.followed.Requests) {
 		return
 	}
 	d.followed = f

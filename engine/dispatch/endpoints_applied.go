@@ -66,7 +66,7 @@ func (d *Dispatcher) Followed() state.NodeProgress {
 		return state.NodeProgress{}
 	}
 	v, p := d.Store.View(), &d.progress
-	f := state.NodeProgress{Applied: p.epoch, InFlight: map[string]uint32{}}
+	f := state.NodeProgress{Applied: p.epoch, InFlight: map[string]uint32{}, Requests: map[string]uint32{}}
 	f.Unreported, f.Reports = d.unreported.get() // Reports is a counter that changes with Unreported
 	for node := range p.nodesToCheck {
 		s := d.sessions[node]
@@ -86,6 +86,7 @@ func (d *Dispatcher) Followed() state.NodeProgress {
 			f.Applied = min(f.Applied, p.epochOf(s))
 			for task, connections := range s.table.report.GetInFlight() {
 				f.InFlight[task] += connections
+				f.Requests[task] += s.table.report.Requests[task]
 			}
 		}
 	}

@@ -30,6 +30,7 @@ const (
 type NodeProgress struct {
 	Applied  uint64            // the epoch that every node which is up has applied
 	InFlight map[string]uint32 // connections and requests to draining tasks, from all nodes
+	Requests map[string]uint32 // the part of InFlight that is known to be HTTP requests; see api.Followed
 
 	Unreported Unreported
 	Reports    uint64 // changes whenever Unreported does

@@ -18,7 +18,7 @@ type nowhere struct{}
 
 func (nowhere) Publish(*api.Published) error                     { return nil }
 func (nowhere) Resolve(*api.Names) error                         { return nil }
-func (nowhere) InFlight(map[string]bool) map[string]uint32       { return nil }
+func (nowhere) InFlight(map[string]bool) *api.InFlightResponse   { return nil }
 func (nowhere) Overlay(*api.Overlay)                             {}
 func (nowhere) Internal([]*api.InternalNetwork)                  {}
 func (nowhere) Virtual([]*api.Namespace) (map[string]bool, bool) { return nil, false }

@@ -21,7 +21,7 @@ type Proxy interface {
 	Publish(*api.Published) error
 	Resolve(*api.Names) error
 	// InFlight counts the connections to each of the tasks, leaving out those without any.
-	InFlight(tasks map[string]bool) map[string]uint32
+	InFlight(tasks map[string]bool) *api.InFlightResponse
 }
 
 // Overlayer connects this node's networks to the tasks on other nodes.
@@ -195,7 +195,8 @@ func (p *Controller) count() {
 	p.mu.Lock()
 	epoch, draining := p.applied, p.table.draining()
 	p.mu.Unlock()
-	now := &api.Followed{Epoch: epoch, InFlight: p.Proxy.InFlight(draining)}
+	counts := p.Proxy.InFlight(draining)
+	now := &api.Followed{Epoch: epoch, InFlight: counts.GetTasks(), Requests: counts.GetRequests()}
 	p.mu.Lock()
 	p.followed = now
 	p.mu.Unlock()

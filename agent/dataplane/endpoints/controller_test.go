@@ -34,14 +34,14 @@ func (f *fakeProxy) Resolve(*api.Names) error {
 	return nil
 }
 
-func (f *fakeProxy) InFlight(tasks map[string]bool) map[string]uint32 {
+func (f *fakeProxy) InFlight(tasks map[string]bool) *api.InFlightResponse {
 	all := map[string]uint32{}
 	for t, n := range f.inFlight {
 		if tasks[t] {
 			all[t] = n
 		}
 	}
-	return all
+	return &api.InFlightResponse{Tasks: all}
 }
 
 // An epoch is acknowledged when it is in effect, not when it is received.

@@ -58,6 +58,9 @@ type backend struct {
 	httpPort atomic.Uint32            // tcp: the port of the tasks if it has responded in HTTP, see sniff.go
 	gauges   *gauges                  // of the publisher
 
+	forwardsRequests atomic.Bool // as opposed to connections or datagrams
+	sniffers         sync.Map    // tcp: the set of the *sniffer of each open connection that has had a request
+
 	vainSearches vainSearches // for assets
 	hasVersions  atomic.Bool  // assetTargets has tasks of several
 
@@ -91,6 +94,8 @@ func (b *backend) set(r *api.Route) {
 	}
 	b.service = r.Service
 	b.usesProxyProtocol = r.ProxyProtocol
+	isHTTP := r.Protocol == api.ProtocolHTTP || r.Protocol == api.ProtocolHTTPS
+	b.forwardsRequests.Store(isHTTP && !r.Rule.GetPassthrough())
 	b.setShares(r.Steered, int(r.NewPercent))
 	b.mirrorShare.Store(mirrorShareOf(r))
 	b.logs.Store(r.Rule.GetAccessLog() > 0 || r.Rule.GetTracing() != nil)

@@ -62,7 +62,7 @@ type tappedConn struct {
 }
 
 func (c tappedConn) Write(b []byte) (int, error) {
-	c.tap.Read(c.sender, b)
+	c.tap.Read(c.sender, b, len(b))
 	return c.Conn.Write(b)
 }
 

@@ -11,7 +11,7 @@ import (
 	"orch/agent/dataplane/pump"
 )
 
-// Most tcp ports carry HTTP/1, so the ledger gets their requests instead of their connections. Nothing is parsed or
+// Most tcp ports carry HTTP/1, so the ledger gets their requests instead of their connections. Nothing is
 // changed. A client sends its next request once it has the response, so each of them starts at the beginning of a
 // read. Whatever doesn't look like that is left out, and never counts as a failure.
 
@@ -24,6 +24,7 @@ type sniffer struct {
 	request      ledger.Entry // in stage awaitsResponse; it records nothing until the port has responded in HTTP
 	hasResponded bool         // the task has sent something
 	hasClientEnd bool         // the client has ended its stream
+	transfer     tcpTransfer
 }
 
 type sniffStage uint8
@@ -35,7 +36,7 @@ const (
 )
 
 // Read implements pump.Tap.
-func (s *sniffer) Read(from pump.Peer, data []byte) (wantsMore bool) {
+func (s *sniffer) Read(from pump.Peer, data []byte, size int) (wantsMore bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stage == notHTTP {
@@ -45,6 +46,7 @@ func (s *sniffer) Read(from pump.Peer, data []byte) (wantsMore bool) {
 		s.readFromClient(data)
 	} else {
 		s.readFromTask(data)
+		s.followResponse(data, size)
 	}
 	return s.stage != notHTTP
 }
@@ -59,6 +61,7 @@ func (s *sniffer) readFromClient(data []byte) {
 		return
 	}
 	s.stage = awaitsResponse
+	s.beginTransfer(data)
 	s.request = ledger.Entry{}
 	// A scanner's request to a database gets no response, and that is no failure.
 	if s.call.backend.httpPort.Load() == s.call.target.Port {
@@ -145,6 +148,7 @@ func (s *sniffer) End(from pump.Peer) {
 func (s *sniffer) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.forgetTransfers()
 	if s.stage != awaitsResponse {
 		return
 	}

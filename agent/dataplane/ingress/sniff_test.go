@@ -91,3 +91,43 @@ func TestRequestToAnotherProtocolIsNoFailure(t *testing.T) {
 	awaitEntries(t, p, "v", entries{served: 1})
 	require.Empty(t, httpPortsOf(p))
 }
+
+func TestADrainAwaitsTheRequestsThatHadBegunOnATCPPort(t *testing.T) {
+	bulk := strings.Repeat("x", 4<<20) // large enough to be spliced
+	for name, parts := range map[string][2]string{
+		"length":       {"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\na", "b"},
+		"bulk":         {"HTTP/1.1 200 OK\r\nContent-Length: 4194305\r\n\r\na", bulk},
+		"chunks":       {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n", "0\r\n\r\n"},
+		"divided head": {"HTTP/1.1 200 OK\r\n", "Content-Length: 1\r\n\r\na"},
+		"interim":      {"HTTP/1.1 100 Continue\r\n\r\n", "HTTP/1.1 204 No Content\r\n\r\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+			defer l.Close()
+			p := start(t)
+			target := to(l.Addr().String())[0]
+			client, err := net.Dial("tcp", publishTCP(t, p, target, directly))
+			require.NoError(t, err)
+			defer client.Close()
+			const request = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
+			task, err := l.Accept()
+			require.NoError(t, err)
+			defer task.Close()
+			pass := func(from, to net.Conn, text string) {
+				go func() { _, _ = io.WriteString(from, text) }() // the read fails if this does
+				_, err := io.ReadFull(to, make([]byte, len(text)))
+				require.NoError(t, err)
+			}
+			awaited := func() uint32 { return p.AwaitRequests(map[string]bool{target.TaskId: true})[target.TaskId] }
+
+			pass(client, task, request)
+			pass(task, client, parts[0])
+			require.EqualValues(t, 1, awaited())
+			pass(task, client, parts[1])
+			require.Zero(t, awaited())
+			pass(client, task, request)
+			require.Zero(t, awaited(), "it has begun during the drain")
+		})
+	}
+}

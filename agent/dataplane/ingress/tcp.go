@@ -107,7 +107,7 @@ func (c *tcpCall) Divert(client *pump.Conn, read []byte, err error) {
 	}
 	go c.serve(client, client.RemoteAddr(), func(task net.Conn) (err error) {
 		if len(read) > 0 {
-			c.sniffer.Read(pump.FromClient, read)
+			c.sniffer.Read(pump.FromClient, read, len(read))
 			_, err = task.Write(read)
 		}
 		return err

@@ -141,7 +141,7 @@ const countTimeout = 300 * time.Millisecond
 
 // inFlight returns the number of connections by task. sure is false if the process doesn't answer
 // in time and so may have some; a process that has ended has none.
-func (p *peer) inFlight(ctx context.Context, tasks []string) (counts map[string]uint32, sure bool) {
+func (p *peer) inFlight(ctx context.Context, tasks []string) (counts *api.InFlightResponse, sure bool) {
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	r, err := p.client.InFlight(ctx, connect.NewRequest(&api.InFlightRequest{Tasks: tasks}))
@@ -149,7 +149,7 @@ func (p *peer) inFlight(ctx context.Context, tasks []string) (counts map[string]
 		hasEnded := ctx.Err() == nil // the request has failed without a timeout
 		return nil, hasEnded
 	}
-	return r.Msg.Tasks, true
+	return r.Msg, true
 }
 
 func (p *peer) watch(ctx context.Context, take func(*api.CarrierEvent)) error {

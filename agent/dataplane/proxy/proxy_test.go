@@ -190,7 +190,7 @@ func TestItOutlivesItsAgent(t *testing.T) {
 	}
 	two := begin(t, dir)
 	eventually(t, "connections aren't counted", func() bool {
-		return two.InFlight(map[string]bool{"echo": true})["echo"] == 2
+		return two.InFlight(map[string]bool{"echo": true}).Tasks["echo"] == 2
 	})
 	if got := two.active(); got == nil || got.pid != pid {
 		t.Errorf("another process: %v, not %d", got, pid)
@@ -295,7 +295,7 @@ func TestItIsReplacedUnderLoad(t *testing.T) {
 		t.Error("the first process has ended in spite of its connection")
 	}
 	eventually(t, "it doesn't count exactly the connection to the first process", func() bool {
-		return a.InFlight(map[string]bool{"echo": true})["echo"] == 1
+		return a.InFlight(map[string]bool{"echo": true}).Tasks["echo"] == 1
 	})
 	kept.Close()
 	eventually(t, "the first process doesn't end", func() bool { return !alive(before[0]) })
@@ -341,19 +341,19 @@ func TestItHangs(t *testing.T) {
 	a.configure(t, route(free(t), "tcp", echoes(t)))
 	pid := a.active().pid
 	eventually(t, "in flight without a connection", func() bool { // a process that answers late counts as hanging
-		return a.InFlight(map[string]bool{"echo": true})["echo"] == 0
+		return a.InFlight(map[string]bool{"echo": true}).Tasks["echo"] == 0
 	})
 	if err := unix.Kill(pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "nothing in flight while the process hangs", func() bool {
-		return a.InFlight(map[string]bool{"echo": true})["echo"] == 1
+		return a.InFlight(map[string]bool{"echo": true}).Tasks["echo"] == 1
 	})
 	if err := unix.Kill(pid, unix.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "still in flight afterwards", func() bool {
-		return a.InFlight(map[string]bool{"echo": true})["echo"] == 0
+		return a.InFlight(map[string]bool{"echo": true}).Tasks["echo"] == 0
 	})
 }
 
@@ -410,7 +410,7 @@ func replacesOneThatHangs(t *testing.T, restart bool) {
 		t.Error(err)
 	}
 	other.Close()
-	if n := a.InFlight(map[string]bool{"echo": true})["echo"]; n == 0 {
+	if n := a.InFlight(map[string]bool{"echo": true}).Tasks["echo"]; n == 0 {
 		t.Error("the connection of the process that hangs isn't counted")
 	}
 	if err := unix.Kill(pid, unix.SIGCONT); err != nil {

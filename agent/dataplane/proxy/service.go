@@ -59,7 +59,8 @@ func (s service) InFlight(
 	for _, t := range r.Msg.Tasks {
 		wanted[t] = true
 	}
-	return connect.NewResponse(&api.InFlightResponse{Tasks: s.p.ports.InFlight(wanted)}), nil
+	counts := &api.InFlightResponse{Tasks: s.p.ports.InFlight(wanted), Requests: s.p.ports.AwaitRequests(wanted)}
+	return connect.NewResponse(counts), nil
 }
 
 func (s service) Traffic(

@@ -134,8 +134,8 @@ func (c *Proxy) replaceOutdated() error {
 
 // InFlight counts the connections to each of the tasks, leaving out those without any. If a
 // process doesn't answer in time, it adds one for each task, and Ended is called later.
-func (c *Proxy) InFlight(tasks map[string]bool) map[string]uint32 {
-	all := map[string]uint32{}
+func (c *Proxy) InFlight(tasks map[string]bool) *api.InFlightResponse {
+	all := &api.InFlightResponse{Tasks: map[string]uint32{}, Requests: map[string]uint32{}}
 	ctx := c.running()
 	if ctx == nil || len(tasks) == 0 {
 		return all
@@ -144,12 +144,13 @@ func (c *Proxy) InFlight(tasks map[string]bool) map[string]uint32 {
 	for _, p := range c.peers() {
 		counts, sure := p.inFlight(ctx, names)
 		for _, task := range names {
-			n := counts[task]
+			n, requests := counts.GetTasks()[task], counts.GetRequests()[task]
 			if !sure {
-				n = 1 // so that no task is stopped while it may have connections
+				n, requests = 1, 1 // so that no task is stopped while it may have connections
 			}
 			if n > 0 {
-				all[task] += n
+				all.Tasks[task] += n
+				all.Requests[task] += requests
 			}
 		}
 		if !sure {

@@ -94,7 +94,7 @@ func (p *pair) finishConnect() {
 	d.Call.Connected()
 	p.tap = d.Tap
 	if read := d.first[len(d.Header):]; len(read) > 0 {
-		p.client.showTap(read)
+		p.client.showTap(read, len(read))
 	}
 	p.watch()
 }

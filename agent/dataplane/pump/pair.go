@@ -141,7 +141,7 @@ func (s *side) forward(ending bool) error {
 			return err
 		}
 		if moved {
-			s.showTap(nil)
+			s.showTap(nil, s.peer.pipe.holds)
 			return s.peer.drain()
 		}
 	}
@@ -162,7 +162,7 @@ func (s *side) forward(ending bool) error {
 		s.eof = more == 0 && err == nil
 	}
 	if n > 0 {
-		s.showTap(buffer[:n])
+		s.showTap(buffer[:n], n)
 	}
 	if s.eof && s.pair.tap != nil {
 		s.pair.tap.End(s.name())

@@ -12,20 +12,21 @@ const (
 // Tap looks at the bytes of a pair before they are passed on. It must neither block, nor change or keep them.
 type Tap interface {
 	// Read gets the bytes of one read, and reports whether the tap wants any further calls. data is nil for bulk data
-	// that is spliced. The first read after the other peer has sent something is never spliced.
-	Read(from Peer, data []byte) (wantsMore bool)
+	// that is spliced, of which it only gets the size. The first read after the other peer has sent something is never
+	// spliced.
+	Read(from Peer, data []byte, size int) (wantsMore bool)
 	// End is called when a peer has ended its stream.
 	End(from Peer)
 }
 
 // showTap passes what was read from the socket to the pair's tap, if it has one.
-func (s *side) showTap(data []byte) {
+func (s *side) showTap(data []byte, size int) {
 	p := s.pair
 	if p.tap == nil {
 		return
 	}
 	s.peer.fullReads = 0
-	if !p.tap.Read(s.name(), data) {
+	if !p.tap.Read(s.name(), data, size) {
 		p.tap = nil
 	}
 }

@@ -16,10 +16,18 @@ import (
 // startDownload gives a site's only task a request that never ends, and returns its id.
 func (s *site) startDownload() string {
 	id := s.taskIDs()[0]
-	s.world.Followed = func() state.NodeProgress {
-		return state.NodeProgress{Applied: math.MaxUint64, InFlight: map[string]uint32{id: 1}}
-	}
+	s.setInFlight(id, 1, 1)
 	return id
+}
+
+// setInFlight sets how many connections a task has, and on how many of them a request is under way.
+func (s *site) setInFlight(id string, connections, requests uint32) {
+	s.world.Followed = func() state.NodeProgress {
+		return state.NodeProgress{
+			Applied: math.MaxUint64, InFlight: map[string]uint32{id: connections},
+			Requests: map[string]uint32{id: requests},
+		}
+	}
 }
 
 func (s *site) task(id string) *api.Task { return s.world.State.View().Task(id) }
@@ -33,6 +41,20 @@ func TestReplacedTaskFinishesItsDownloadWithinALimit(t *testing.T) {
 	s.run(4 * time.Minute)
 	require.True(t, state.Live(s.task(old)))
 	s.run(time.Minute)
+	require.False(t, state.Live(s.task(old)))
+}
+
+func TestOpenConnectionsOnlyOutlastAnUpdateBesideADownload(t *testing.T) {
+	s := defaultSite(t, 1, 1, api.OrderStartFirst)
+	old := s.taskIDs()[0]
+	s.setInFlight(old, 2, 1)
+	require.Equal(t, api.OutcomeSucceeded, s.release().Outcome)
+	s.run(2 * time.Second)
+	require.False(t, state.IsLingering(s.task(old)), "the deployment waits, as clients still reach the old version")
+	s.run(time.Minute)
+	require.True(t, state.IsLingering(s.task(old)))
+	s.setInFlight(old, 2, 0)
+	s.run(5 * time.Second)
 	require.False(t, state.Live(s.task(old)))
 }
 

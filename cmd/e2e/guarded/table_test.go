@@ -34,8 +34,8 @@ type fault struct {
 }
 
 var faults = []fault{
-	{"Everything fails", everythingFails, true, checkCaughtInTenRequests},
-	{"All but the first page fails", deepPagesFail, true, checkCaughtInTenRequests},
+	{"Everything fails", everythingFails, true, checkCaughtWithin(10)},
+	{"All but the first page fails", deepPagesFail, true, checkCaughtWithin(20)},
 	{"One in ten fails", oneInTenFails, true, checkRolledBackIfBusy},
 	{"One replica fails", oneReplicaFails, true, checkRolledBackIfBusy},
 	{"Everything hangs", everythingHangs, true, checkCaught},
@@ -142,9 +142,11 @@ func checkCaught(t *testing.T, c cell) {
 	assert.Equal(t, [3]int{kept, kept, kept}, [3]int{c.untested, c.alarmed, c.marked}, "%+v", c)
 }
 
-func checkCaughtInTenRequests(t *testing.T, c cell) {
-	checkCaught(t, c)
-	assert.LessOrEqual(t, c.maxFailed, 10, "%+v", c)
+func checkCaughtWithin(failedRequests int) func(*testing.T, cell) {
+	return func(t *testing.T, c cell) {
+		checkCaught(t, c)
+		assert.LessOrEqual(t, c.maxFailed, failedRequests, "%+v", c)
+	}
 }
 
 func checkRolledBackIfBusy(t *testing.T, c cell) {

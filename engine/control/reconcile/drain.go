@@ -32,8 +32,8 @@ func (s *service) finishDrains() {
 func (s *service) finishDrain(t *api.Task, usesFullPeriod bool) {
 	periodEnd := state.DrainEnd(s.view, t)
 	isPeriodOver := !s.now.Before(periodEnd)
-	// The task may get more time for its requests, and linger then sets its wait. A deployment needn't wait for that.
-	mayLinger := isPeriodOver || (s.mayOutlastUpdate(t) && s.hasPassed(t.StopSince.AsTime().Add(updateDrain)))
+	// The task may get more time for its requests, and linger then sets its wait.
+	mayLinger := isPeriodOver || s.isLeftToFinish(t)
 	if mayLinger && s.linger(t) {
 		return
 	}

@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -27,10 +26,12 @@ const (
 // [scale_down_finishes_requests].
 func (s *service) linger(t *api.Task) bool {
 	end := t.StopSince.AsTime().Add(maxLinger)
+	awaited := s.followed.InFlight[t.Id]
 	if t.Version != s.svc.Version {
 		end = t.StopSince.AsTime().Add(maxLingerAfterUpdate)
+		awaited = s.followed.Requests[t.Id] // an open connection would go on taking new requests to the old version
 	}
-	isBusy := s.followed.InFlight[t.Id] > 0 || !s.isAppliedEverywhere(t) // a new leader has no reports yet
+	isBusy := awaited > 0 || !s.isAppliedEverywhere(t) // a new leader has no reports yet
 	if !isBusy || !s.now.Before(end) {
 		return false
 	}
@@ -72,6 +73,13 @@ func (s *service) whyLingers(t *api.Task) *api.Phrase {
 	return nil
 }
 
+// isLeftToFinish reports whether a deployment ends without waiting for the drain period of a task that it has replaced.
+// It waits while the task has connections on which new requests could arrive.
+func (s *service) isLeftToFinish(t *api.Task) bool {
+	hasOnlyRequests := s.followed.InFlight[t.Id] == s.followed.Requests[t.Id]
+	return hasOnlyRequests && s.mayOutlastUpdate(t) && s.hasPassed(t.StopSince.AsTime().Add(updateDrain))
+}
+
 // mayOutlastUpdate reports whether a task of an earlier version may go on beside the new one.
 func (s *service) mayOutlastUpdate(t *api.Task) bool {
 	r := s.view.Rollout(s.svc.RolloutId)
@@ -80,12 +88,6 @@ func (s *service) mayOutlastUpdate(t *api.Task) bool {
 	}
 	if rollout.IsRevert(r) || hasRunJobAfterUpdate(r) {
 		return false // the old version is bad, or a job may have removed what it needs
-	}
-	// A connection that is forwarded as a whole would go on taking new requests to the old version.
-	keepsConnections := func(p *api.PortSpec) bool { return p.Publish > 0 && p.Protocol != api.ProtocolHTTP }
-	passesThrough := func(r *api.RouteSpec) bool { return r.Tls == api.TLSPassthrough }
-	if slices.ContainsFunc(r.From.Ports, keepsConnections) || slices.ContainsFunc(r.From.Routes, passesThrough) {
-		return false
 	}
 	hasRequests := len(api.ServedPorts(r.From.Ports, r.From.Routes)) > 0
 	return hasRequests && !s.view.HoldsData(t) && s.view.Stack(s.svc.Stack).GetSelfHealing()

@@ -120,7 +120,7 @@ func (s *step) openOpText(op *api.Op) string {
 
 func (s *step) pauseText(op *api.Op) string {
 	left := max(0, s.endOfDuration(op, op.BegunAt.AsTime()).Sub(s.now))
-	text := "pausing for " + span.Format(left.Round(time.Second))
+	text := "pausing for " + span.Format(max(left.Round(time.Second), min(op.Duration.AsDuration(), time.Second)))
 	if op.During != "" {
 		text += fmt.Sprintf(" (%s%s)", span.Format(op.Duration.AsDuration()), duringText(op))
 	}
