@@ -32,6 +32,12 @@ var (
 			}
 			return nil, wrongHint(`"pause", "stop", "live" or a dump`, v, hint)
 		}}
+	backupKind = Kind{Name: "backup or False", Stub: "backup_ | bool", read: func(v starlark.Value) (any, error) {
+		if v == starlark.False {
+			return false, nil
+		}
+		return kindOf("backup").read(v)
+	}}
 	verifyJobKind = Kind{Name: "job", Stub: "job_", read: func(v starlark.Value) (any, error) {
 		if v.Type() == "job" {
 			return v, nil

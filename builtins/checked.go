@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
@@ -177,13 +178,23 @@ func checkDomain(s string) error {
 	return hinted{fmt.Sprintf(` %q: write a domain, such as "corp.example.com"`, s), ""}
 }
 
-var user = lazyregexp.New(`^[^\s:]+(:[^\s:]+)?$`)
+var user = lazyregexp.New(`^[^\s:]*(:[^\s:]*)?$`)
 
 func checkUser(s string) error {
-	if s == "" || user.MatchString(s) {
+	if user.MatchString(s) {
 		return nil
 	}
 	return hinted{fmt.Sprintf(` must be USER or USER:GROUP, such as "1000:1000", not %q`, s), ""}
+}
+
+// user returns the parameter of that name. Docker reads an empty user before a colon as root, and an empty group as the
+// user's own, so "${UID}:${GID}" works in a Compose file without those variables.
+func (c *call) user() string {
+	name, group, hasColon := strings.Cut(c.str("user"), ":")
+	if !hasColon {
+		return name
+	}
+	return strings.TrimSuffix(cmp.Or(name, "0")+":"+group, ":")
 }
 
 func checkOwner(s string) error {

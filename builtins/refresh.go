@@ -103,11 +103,15 @@ func (b *stackBuilder) warnIfNeverRefreshed(s *api.ServiceSpec) {
 		case m.Type == api.MountBind:
 			b.warn(s.Origin, "service %q is never refreshed by itself, because orch can't back up its host folder %s "+
 				"first: mount that read-only, or keep the data in a volume with a backup", s.Name, spec.Shown(m.Source))
-		case spec.DeclaredVolume(b.spec, m.Source).GetBackup() == nil:
+		case b.isNeverBackedUp(spec.DeclaredVolume(b.spec, m.Source)):
 			b.warn(s.Origin, "service %q is never refreshed by itself, because its volume %q has no backup: declare "+
 				"one, or mount the volume read-only", s.Name, spec.Shown(m.Source))
 		}
 	}
+}
+
+func (b *stackBuilder) isNeverBackedUp(v *api.VolumeSpec) bool {
+	return v.Backup == nil && !spec.MayGetDefaultBackup(b.spec, v)
 }
 
 // warnIfTagIsHeldBack warns if another service has the same image as s, but no policy or no hours in common with it.

@@ -48,12 +48,13 @@ func TestWarningsAboutRefreshes(t *testing.T) {
 	const web = `service("web", refresh = refresh("03:00-04:00"), image = `
 	const backedUp = `mounts = [mount(volume("v", backup = backup("far")), "/v")]`
 	for services, want := range map[string]string{
-		web + `"x:1", ` + backedUp + `)]`:                 "",
-		web + `"x:1")], jobs = [job("j", image = "x:1")]`: "",
-		web + `"x:1"), service("worker", image = "x:1")]`: `"worker" runs x:1 too`,
-		web + `"x:1", mounts = [mount("v", "/v")])]`:      `volume "v" has no backup`,
-		web + `"x:1", mounts = [bind("/srv/v", "/v")])]`:  "host folder /srv/v",
-		web + `"x:alpine", ` + backedUp + `)]`:            "names no version",
+		web + `"x:1", ` + backedUp + `)]`:                                    "",
+		web + `"x:1")], jobs = [job("j", image = "x:1")]`:                    "",
+		web + `"x:1"), service("worker", image = "x:1")]`:                    `"worker" runs x:1 too`,
+		web + `"x:1", mounts = [mount("v", "/v")])]`:                         "",
+		web + `"x:1", mounts = [mount(volume("v", backup = False), "/v")])]`: `volume "v" has no backup`,
+		web + `"x:1", mounts = [bind("/srv/v", "/v")])]`:                     "host folder /srv/v",
+		web + `"x:alpine", ` + backedUp + `)]`:                               "names no version",
 	} {
 		run := &Run{}
 		evalWith(t, run, `stack("s", services = [`+services+")")

@@ -41,7 +41,7 @@ var (
 	shareKind       = amountKind(0, `a number of tasks such as 2 or 0, or a percentage such as "75%"`)
 )
 
-// orderIfServing is an order that rolloutOf decides for each service, so it also fits a copy that with_ gives a route.
+// orderIfServing asks for the default order also with a strategy; see stopFirstWithoutClients.
 const orderIfServing = "start-first-if-serving"
 
 var rolloutFunc = &Func{
@@ -63,8 +63,9 @@ var rolloutFunc = &Func{
 				"the new one starts. None means start-first, unless two tasks can't run side by side. That is the " +
 				"case for services that write to a volume or host path that isn't shared, use a device, listen on " +
 				"fixed host ports or have max_surge = 0, and for slots that only fit on the node of their old task. " +
-				"start-first-if-serving: like None, but also stop-first for a service without a port, a route or a " +
-				"health check, such as a scheduler. With a strategy, this is the default order of r.replace."},
+				"A service without clients, such as a scheduler, also stops first: it has no port, route or health " +
+				"check, and no other service has it in depends_on or uses its address. With a strategy, this " +
+				"is the default order of r.replace, and only start-first-if-serving applies the rule for clients."},
 		{Name: "monitor", Kind: durationKind, Default: `"10s"`,
 			Doc: "How long new tasks must stay ready to count as successful. Applies to an update's first task, to " +
 				"each batch of a fixed size, to a first release, and after scaling. A strategy monitors its own " +

@@ -66,9 +66,10 @@ var taskParams = []Param{
 			"node; None means 2s. Increase it for services that are slow to move, or for hosts that reboot. If the " +
 			"node is only cut off, the old task may still be running, so a job without retries is never replaced " +
 			"unless this is set."},
-	{Name: "at_most_one", Kind: boolKind, Default: "False",
+	{Name: "at_most_one", Kind: boolKind, Default: "None",
 		Doc: "Never run two tasks at once: updates are stop-first, and a task on a node that is down isn't replaced " +
-			"until the node is back or has been removed. Use it for a single replica, or for a job with retries."},
+			"until the node is back or has been removed. Use it for a single replica, or for a job with retries. " +
+			"None means True for a single replica that writes to shared storage without shared = True."},
 	{Name: "stop_grace", Kind: durationKind, Default: `"10s"`, Doc: "Time between stop_signal and SIGKILL."},
 	{Name: "init", Kind: boolKind, Default: "False",
 		Doc: "Run an init process as PID 1 to reap zombies. Without it, killed health check commands can leave " +
@@ -159,7 +160,7 @@ var serviceFunc = &Func{
 				"before sending the stop signal. If there are none, the signal is sent immediately. Uploads, " +
 				"streams and WebSockets that last longer are cut, which the event task.cut reports. Unless you " +
 				"set it or scale to 0, a task without local data that is only scaled away or rebalanced gets up " +
-				"to 1h, and one that stops at the end of an update gets 5m if it only serves routes and http ports."},
+				"to 1h, and one that stops at the end of an update gets 5m for its HTTP requests."},
 	}, taskParams...),
 	Elsewhere: elsewhere,
 	Example: `web = service(

@@ -77,15 +77,11 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 		order = stopFirst
 	}
 	switch {
-	case r.Order == orderIfServing && isServing(s):
-		order.applyTo(r)
-	case r.Order == orderIfServing:
-		stopFirst.applyTo(r) // nobody notices the gap, and a program such as a scheduler must not run twice
 	case r.Order == "" && name == "rollback":
 		r.Order = s.Update.Order
 		r.OverlapIfUnwritten = s.Update.OverlapIfUnwritten && order == stopFirstIfWritten
-	case r.Order == "":
-		order.applyTo(r)
+	case r.Order == "", r.Order == orderIfServing:
+		order.applyTo(r) // until stack() finds that the service has no clients
 	case r.Order == api.OrderStartFirst && len(s.Task.HostPorts) > 0:
 		why := `it has ports with mode = "host"`
 		if s.Task.Runtime == api.RuntimeProcess {
@@ -149,12 +145,6 @@ func defaultUpdate(order updateOrder) *api.RolloutPolicy {
 func forbidsSurge(r *api.RolloutPolicy) bool {
 	extraTasks, err := spec.Amount(r.MaxSurge, 100) // of 100 tasks, no other percentage rounds to zero
 	return r.MaxSurge != "" && err == nil && extraTasks == 0
-}
-
-// isServing reports whether a service shows any sign of having clients.
-func isServing(s *api.ServiceSpec) bool {
-	hasHealthCheck := s.Task.Health != nil && s.Task.Health.Type != api.HealthNone
-	return len(s.Ports) > 0 || len(s.Routes) > 0 || hasHealthCheck
 }
 
 // checkMinAvailable refuses the order stop-first if min_available lets no task stop.

@@ -133,6 +133,9 @@ func (c *call) setServiceFields(s *api.ServiceSpec) {
 	t.HostPorts = hostPorts(t.Runtime, s.Ports)
 	s.Update = c.rolloutOf("update", s)
 	s.Rollback = c.rolloutOf("rollback", s)
+	if !c.has("at_most_one") {
+		s.AtMostOne = c.writesToSharedStorage() && allowsOneTask(s)
+	}
 }
 
 // hostPorts returns the ports that a task itself occupies: all of a process, and

@@ -66,7 +66,7 @@ var sidecarFunc = &Func{
 			Name: c.str("name"), Start: c.str("start"), Restart: c.str("restart"), Origin: c.origin(),
 			Task: &api.TaskSpec{
 				Entrypoint: c.strings("entrypoint"), Command: c.strings("command"),
-				Env: c.dict("env"), User: c.str("user"), Workdir: c.str("workdir"),
+				Env: c.dict("env"), User: c.user(), Workdir: c.str("workdir"),
 				Health: specOf[*api.HealthCheck](c, "health"), Resources: specOf[*api.Resources](c, "resources"),
 				StopSignal: c.str("stop_signal"), StopGrace: c.duration("stop_grace"),
 			},

@@ -40,6 +40,8 @@ var stackFunc = &Func{
 			Doc: "Removes the stack this long after its newest release, as for a preview. Every `orch deploy` renews " +
 				"it. Whenever such a stack is removed, its own volumes go to the trash, and their backups expire " +
 				"with them. A stack that has no ttl can never get one."},
+		{Name: "cluster", Kind: textKind, Default: "None",
+			Doc: "Name of the cluster that it belongs on, as in `orch cluster info`. Any other refuses to deploy it."},
 	},
 	Elsewhere: map[string]string{
 		"networks": "networks come along with the services on them",
@@ -64,7 +66,7 @@ var stackFunc = &Func{
 		c.run.stackAt = c.at
 		b := &stackBuilder{call: c, from: map[string]*Value{}, spec: &api.StackSpec{
 			Name: name, OnFailure: c.str("on_failure"), MaxParallel: int32(c.int("max_parallel")),
-			Labels: c.dict("labels"), Ttl: c.duration("ttl"), Origin: c.origin(),
+			Labels: c.dict("labels"), Ttl: c.duration("ttl"), Cluster: c.str("cluster"), Origin: c.origin(),
 		}}
 		b.build()
 		c.run.Spec, c.run.Stack = b.spec, c.declared

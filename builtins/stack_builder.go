@@ -43,6 +43,7 @@ func (b *stackBuilder) build() {
 	if b.hasBadService || b.call.bad {
 		return
 	}
+	b.stopFirstWithoutClients()
 	b.warnAboutLikelyMistakes()
 	b.validate()
 }

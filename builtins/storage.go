@@ -31,18 +31,20 @@ var volumeFunc = &Func{
 				"old one has stopped."},
 		{Name: "owner", Kind: ownerKind, Default: "None",
 			Doc: `Numeric user and group that own the volume's folder, such as "70:70". None means the owner of that ` +
-				"path in the image, or else root."},
+				"path in the image, or else the task's user."},
 		{Name: "pin", Kind: boolKind, Default: "True",
 			Doc: "Set to False if the volume has the same content on every node, so its tasks may run anywhere. Not " +
 				"needed with NFS or CIFS options or well-known network drivers."},
 		{Name: "formerly", Kind: list(textKind), Default: "[]",
 			Doc: "Names of Docker volumes that may hold its data from before, such as one that Compose created. If a " +
 				"node has one when this volume is first needed, its tasks wait until you adopt or decline it."},
-		{Name: "backup", Kind: kindOf("backup"), Default: "None", Doc: "How it is backed up: backup()."},
+		{Name: "backup", Kind: backupKind, Default: "None",
+			Doc: "How it is backed up: backup(), or False for no backups. None means daily if the cluster has a " +
+				"target, unless it is a replica or its stack has a ttl."},
 		{Name: "copies", Kind: copiesKind, Default: "None",
 			Doc: `With "one", all tasks that mount it run on one node and see the same files. With "per_node", each ` +
 				"node has its own copy. None means one copy if several services mount it, and otherwise a copy on " +
-				"each node, with a warning if there are several replicas."},
+				"each node. Several replicas may only write to it if this is set, or its name has task.slot."},
 		{Name: "renamed_from", Kind: textKind, Default: "None", PerTask: true,
 			Doc: "Its previous name in this stack. It keeps that volume's data and backups; if only the new name " +
 				"includes task.slot, slot 1 gets them. It has no effect if the cluster has no such volume."},
@@ -89,6 +91,7 @@ var volumeFunc = &Func{
 		c.setVolumeFiles(v)
 		out := c.newValue("volume", v.Name, v, nil)
 		out.files = get[*Value](c, "files")
+		v.NoBackup = c.has("backup") && get[*Value](c, "backup") == nil
 		if backup := get[*Value](c, "backup"); backup != nil {
 			v.Backup = backup.spec.(*api.BackupSpec)
 			out.backup = backup

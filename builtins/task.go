@@ -15,7 +15,7 @@ func (c *call) task() *api.TaskSpec {
 	t := &api.TaskSpec{
 		Runtime: c.str("runtime"), Pull: c.str("pull"),
 		Entrypoint: c.strings("entrypoint"), Command: c.strings("command"), Env: c.dict("env"),
-		User: c.str("user"), Workdir: c.str("workdir"), Hostname: c.str("hostname"),
+		User: c.user(), Workdir: c.str("workdir"), Hostname: c.str("hostname"),
 		Resources: specOf[*api.Resources](c, "resources"),
 		StopGrace: c.duration("stop_grace"),
 		Init:      c.bool("init"), Tty: c.bool("tty"), ReadOnly: c.bool("read_only"), Privileged: c.bool("privileged"),

@@ -15,8 +15,8 @@ var (
 )
 
 // Unwritable returns a message about the volume that a failed task could not write to, judging by the last lines of its
-// output, and how to fix it; or "" if the lines suggest no such volume. A new volume belongs to root unless it declares
-// an owner or the image has a directory at its path.
+// output, and how to fix it; or "" if the lines suggest no such volume. A volume with files keeps its owner, unless it
+// declares one.
 func (t *Task) Unwritable(lines []Line) string {
 	user := t.Spec.GetUser()
 	uid, gid, err := api.Owner(user)

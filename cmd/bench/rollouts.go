@@ -30,7 +30,8 @@ const (
 const (
 	manyStar = `v = param("v", default = "1")
 stack("many", services = [
-    service("s%d" % i, command = ["true"], env = {"V": v}, replicas = 2, update = rollout(monitor = "0s"))
+    service("s%d" % i, command = ["true"], env = {"V": v}, replicas = 2,
+        update = rollout(order = "start-first", monitor = "0s"))
     for i in range(1000)
 ])`
 	longStar = `def long(r):

@@ -1229,33 +1229,24 @@ type ApplyRequest struct {
 	Force       bool                   `protobuf:"varint,6,opt,name=force,proto3" json:"force,omitempty"`                      // even if a rollout would fail for lack of room
 	Images      []*ResolvedImage       `protobuf:"bytes,7,rep,name=images,proto3" json:"images,omitempty"`                     // from the plan: these tags aren't resolved again
 	// Despite its name, true asks for a confirmation and doesn't give one: if the release would revert operators'
-	// changes, nothing is changed and the response lists them. It implies guard_data. The name stays for compatibility.
+	// changes, or has risks that aren't accepted, nothing is changed and the response lists them.
 	Confirm bool           `protobuf:"varint,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	Keep    bool           `protobuf:"varint,9,opt,name=keep,proto3" json:"keep,omitempty"`        // keep the stack's current parameters and replica counts
-	Replace bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name, or from another checkout
-	Secrets []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`  // of those with a source; without one, a secret keeps its value
-	Builds  []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`    // one for each build of the playbook
-	Source  *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // long texts are truncated
-	// If a service would start without its data (DetachedData.starts_empty), nothing is changed. A client that only sets
-	// `confirm` also finds the reasons in `reverts`.
-	GuardData bool `protobuf:"varint,15,opt,name=guard_data,json=guardData,proto3" json:"guard_data,omitempty"`
-	NoStart   bool `protobuf:"varint,16,opt,name=no_start,json=noStart,proto3" json:"no_start,omitempty"` // the stack must be new or stopped, and is left stopped; engines before command set 12 ignore it
+	Keep    bool           `protobuf:"varint,9,opt,name=keep,proto3" json:"keep,omitempty"`                       // keep the stack's current parameters and replica counts
+	Replace bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`                // even if the stack was deployed from a file with another name, or from another checkout
+	Secrets []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`                 // of those with a source; without one, a secret keeps its value
+	Builds  []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`                   // one for each build of the playbook
+	Source  *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`                   // long texts are truncated
+	NoStart bool           `protobuf:"varint,16,opt,name=no_start,json=noStart,proto3" json:"no_start,omitempty"` // the stack must be new or stopped, and is left stopped; engines before command set 12 ignore it
 	// Services whose tags are resolved again, and which get the scripts of the bundle's library. Engines before command
 	// set 13 ignore it.
 	Refresh []string `protobuf:"bytes,17,rep,name=refresh,proto3" json:"refresh,omitempty"`
 	// Files or folders in the writable folders of a Compose project, each as SERVICE:PATH. Deployed files that the bundle
 	// lacks are only deleted there; elsewhere, the release keeps them. Engines before command set 14 ignore it.
-	Prune []string `protobuf:"bytes,18,rep,name=prune,proto3" json:"prune,omitempty"`
-	// If it differs from the stack's, the release gets a warning. It is refused without `replace` if it is from another
-	// repository and keeps none of the services. Engines before command set 14 ignore it.
-	Checkout *Checkout `protobuf:"bytes,19,opt,name=checkout,proto3" json:"checkout,omitempty"`
-	// Instead of that warning or refusal, nothing is changed, and the response has `replacement`.
-	GuardCheckout bool `protobuf:"varint,20,opt,name=guard_checkout,json=guardCheckout,proto3" json:"guard_checkout,omitempty"`
-	// If the release changes a password that its database may not have, nothing is changed, and the response has
-	// `lockouts`. Engines before command set 14 ignore it.
-	GuardPasswords bool `protobuf:"varint,21,opt,name=guard_passwords,json=guardPasswords,proto3" json:"guard_passwords,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Prune         []string  `protobuf:"bytes,18,rep,name=prune,proto3" json:"prune,omitempty"`
+	Checkout      *Checkout `protobuf:"bytes,19,opt,name=checkout,proto3" json:"checkout,omitempty"` // it is a risk if it differs from the stack's
+	Accept        []string  `protobuf:"bytes,22,rep,name=accept,proto3" json:"accept,omitempty"`     // names of risks; the release is refused if it has others
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1379,13 +1370,6 @@ func (x *ApplyRequest) GetSource() *Source {
 	return nil
 }
 
-func (x *ApplyRequest) GetGuardData() bool {
-	if x != nil {
-		return x.GuardData
-	}
-	return false
-}
-
 func (x *ApplyRequest) GetNoStart() bool {
 	if x != nil {
 		return x.NoStart
@@ -1414,18 +1398,64 @@ func (x *ApplyRequest) GetCheckout() *Checkout {
 	return nil
 }
 
-func (x *ApplyRequest) GetGuardCheckout() bool {
+func (x *ApplyRequest) GetAccept() []string {
 	if x != nil {
-		return x.GuardCheckout
+		return x.Accept
 	}
-	return false
+	return nil
 }
 
-func (x *ApplyRequest) GetGuardPasswords() bool {
+// Risk is a harm that a release may do. The release is refused unless its request accepts the risk by name.
+type Risk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty-data | lockout | other-project | other-env | second-stack
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // whole sentences, with the way to avoid it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Risk) Reset() {
+	*x = Risk{}
+	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Risk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Risk) ProtoMessage() {}
+
+func (x *Risk) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[13]
 	if x != nil {
-		return x.GuardPasswords
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
 	}
-	return false
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Risk.ProtoReflect.Descriptor instead.
+func (*Risk) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Risk) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Risk) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
 }
 
 type ApplyResponse struct {
@@ -1437,7 +1467,7 @@ type ApplyResponse struct {
 	Warnings      []string               `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	Images        []*ResolvedImage       `protobuf:"bytes,6,rep,name=images,proto3" json:"images,omitempty"`
 	Reverts       []string               `protobuf:"bytes,7,rep,name=reverts,proto3" json:"reverts,omitempty"`                       // operators' changes since the playbook was last deployed
-	Unconfirmed   bool                   `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`              // nothing was changed, because of `confirm` or `guard_data`
+	Unconfirmed   bool                   `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`              // nothing was changed, because of `confirm`
 	SpecHash      string                 `protobuf:"bytes,9,opt,name=spec_hash,json=specHash,proto3" json:"spec_hash,omitempty"`     // of the spec that was, or would be, deployed
 	Repeats       uint64                 `protobuf:"varint,10,opt,name=repeats,proto3" json:"repeats,omitempty"`                     // the release that a rollback deploys again
 	Stopped       bool                   `protobuf:"varint,11,opt,name=stopped,proto3" json:"stopped,omitempty"`                     // the stack stays stopped
@@ -1447,15 +1477,14 @@ type ApplyResponse struct {
 	Source        *Source                `protobuf:"bytes,15,opt,name=source,proto3" json:"source,omitempty"`                        // what the new release records, or would; unset if nothing changes
 	Pace          string                 `protobuf:"bytes,16,opt,name=pace,proto3" json:"pace,omitempty"`                            // of a rollback, as in Release
 	Detached      []*DetachedData        `protobuf:"bytes,18,rep,name=detached,proto3" json:"detached,omitempty"`                    // as in Plan; only Apply measures sizes
-	Replacement   string                 `protobuf:"bytes,19,opt,name=replacement,proto3" json:"replacement,omitempty"`              // with `unconfirmed`: why the playbook may not be meant for this stack
-	Lockouts      []string               `protobuf:"bytes,20,rep,name=lockouts,proto3" json:"lockouts,omitempty"`                    // with `unconfirmed`: the passwords whose change may lock clients out of a database
+	Risks         []*Risk                `protobuf:"bytes,21,rep,name=risks,proto3" json:"risks,omitempty"`                          // with `unconfirmed`: those that the request doesn't accept
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	mi := &file_engine_api_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1496,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[13]
+	mi := &file_engine_api_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1509,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ApplyResponse) GetStack() string {
@@ -1602,16 +1631,9 @@ func (x *ApplyResponse) GetDetached() []*DetachedData {
 	return nil
 }
 
-func (x *ApplyResponse) GetReplacement() string {
+func (x *ApplyResponse) GetRisks() []*Risk {
 	if x != nil {
-		return x.Replacement
-	}
-	return ""
-}
-
-func (x *ApplyResponse) GetLockouts() []string {
-	if x != nil {
-		return x.Lockouts
+		return x.Risks
 	}
 	return nil
 }
@@ -1630,7 +1652,7 @@ type ResolvedImage struct {
 
 func (x *ResolvedImage) Reset() {
 	*x = ResolvedImage{}
-	mi := &file_engine_api_cluster_proto_msgTypes[14]
+	mi := &file_engine_api_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1664,7 @@ func (x *ResolvedImage) String() string {
 func (*ResolvedImage) ProtoMessage() {}
 
 func (x *ResolvedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[14]
+	mi := &file_engine_api_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1677,7 @@ func (x *ResolvedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedImage.ProtoReflect.Descriptor instead.
 func (*ResolvedImage) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResolvedImage) GetImage() string {
@@ -1703,7 +1725,7 @@ type WatchStackRequest struct {
 
 func (x *WatchStackRequest) Reset() {
 	*x = WatchStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[15]
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +1737,7 @@ func (x *WatchStackRequest) String() string {
 func (*WatchStackRequest) ProtoMessage() {}
 
 func (x *WatchStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[15]
+	mi := &file_engine_api_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +1750,7 @@ func (x *WatchStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStackRequest.ProtoReflect.Descriptor instead.
 func (*WatchStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchStackRequest) GetStack() string {
@@ -1773,7 +1795,7 @@ type StackStatus struct {
 
 func (x *StackStatus) Reset() {
 	*x = StackStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1807,7 @@ func (x *StackStatus) String() string {
 func (*StackStatus) ProtoMessage() {}
 
 func (x *StackStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[16]
+	mi := &file_engine_api_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1820,7 @@ func (x *StackStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackStatus.ProtoReflect.Descriptor instead.
 func (*StackStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StackStatus) GetStack() string {
@@ -1978,7 +2000,7 @@ type ServiceStatus struct {
 
 func (x *ServiceStatus) Reset() {
 	*x = ServiceStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2012,7 @@ func (x *ServiceStatus) String() string {
 func (*ServiceStatus) ProtoMessage() {}
 
 func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[17]
+	mi := &file_engine_api_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2025,7 @@ func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStatus.ProtoReflect.Descriptor instead.
 func (*ServiceStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ServiceStatus) GetName() string {
@@ -2305,7 +2327,7 @@ type RoleStatus struct {
 
 func (x *RoleStatus) Reset() {
 	*x = RoleStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2317,7 +2339,7 @@ func (x *RoleStatus) String() string {
 func (*RoleStatus) ProtoMessage() {}
 
 func (x *RoleStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[18]
+	mi := &file_engine_api_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2330,7 +2352,7 @@ func (x *RoleStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleStatus.ProtoReflect.Descriptor instead.
 func (*RoleStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RoleStatus) GetName() string {
@@ -2367,7 +2389,7 @@ type NextStart struct {
 
 func (x *NextStart) Reset() {
 	*x = NextStart{}
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2401,7 @@ func (x *NextStart) String() string {
 func (*NextStart) ProtoMessage() {}
 
 func (x *NextStart) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[19]
+	mi := &file_engine_api_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2414,7 @@ func (x *NextStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NextStart.ProtoReflect.Descriptor instead.
 func (*NextStart) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NextStart) GetNode() string {
@@ -2431,7 +2453,7 @@ type ListStacksRequest struct {
 
 func (x *ListStacksRequest) Reset() {
 	*x = ListStacksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2465,7 @@ func (x *ListStacksRequest) String() string {
 func (*ListStacksRequest) ProtoMessage() {}
 
 func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[20]
+	mi := &file_engine_api_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2478,7 @@ func (x *ListStacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksRequest.ProtoReflect.Descriptor instead.
 func (*ListStacksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 type ListStacksResponse struct {
@@ -2468,7 +2490,7 @@ type ListStacksResponse struct {
 
 func (x *ListStacksResponse) Reset() {
 	*x = ListStacksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2480,7 +2502,7 @@ func (x *ListStacksResponse) String() string {
 func (*ListStacksResponse) ProtoMessage() {}
 
 func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[21]
+	mi := &file_engine_api_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2493,7 +2515,7 @@ func (x *ListStacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStacksResponse.ProtoReflect.Descriptor instead.
 func (*ListStacksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListStacksResponse) GetStacks() []*StackStatus {
@@ -2512,7 +2534,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2546,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[22]
+	mi := &file_engine_api_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2559,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListReleasesRequest) GetStack() string {
@@ -2556,7 +2578,7 @@ type ListReleasesResponse struct {
 
 func (x *ListReleasesResponse) Reset() {
 	*x = ListReleasesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2590,7 @@ func (x *ListReleasesResponse) String() string {
 func (*ListReleasesResponse) ProtoMessage() {}
 
 func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[23]
+	mi := &file_engine_api_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2603,7 @@ func (x *ListReleasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesResponse.ProtoReflect.Descriptor instead.
 func (*ListReleasesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListReleasesResponse) GetReleases() []*Release {
@@ -2606,7 +2628,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2618,7 +2640,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[24]
+	mi := &file_engine_api_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2631,7 +2653,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListTasksRequest) GetStack() string {
@@ -2696,7 +2718,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2730,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[25]
+	mi := &file_engine_api_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2743,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2784,7 +2806,7 @@ type TaskSummary struct {
 
 func (x *TaskSummary) Reset() {
 	*x = TaskSummary{}
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2818,7 @@ func (x *TaskSummary) String() string {
 func (*TaskSummary) ProtoMessage() {}
 
 func (x *TaskSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[26]
+	mi := &file_engine_api_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2831,7 @@ func (x *TaskSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSummary.ProtoReflect.Descriptor instead.
 func (*TaskSummary) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TaskSummary) GetId() string {
@@ -2926,7 +2948,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +2960,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[27]
+	mi := &file_engine_api_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +2973,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListServicesRequest) GetStack() string {
@@ -2970,7 +2992,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3004,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[28]
+	mi := &file_engine_api_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3017,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListServicesResponse) GetStacks() []*StackStatus {
@@ -3014,7 +3036,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3026,7 +3048,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[29]
+	mi := &file_engine_api_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3039,7 +3061,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListNodesRequest) GetAdvice() bool {
@@ -3061,7 +3083,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3095,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[30]
+	mi := &file_engine_api_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3108,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListNodesResponse) GetNodes() []*Node {
@@ -3128,7 +3150,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3162,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[31]
+	mi := &file_engine_api_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3175,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetUsageRequest) GetStack() string {
@@ -3187,7 +3209,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3199,7 +3221,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[32]
+	mi := &file_engine_api_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3212,7 +3234,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetUsageResponse) GetNodes() map[string]*NodeUsage {
@@ -3237,7 +3259,7 @@ type GetMetricsRequest struct {
 
 func (x *GetMetricsRequest) Reset() {
 	*x = GetMetricsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3271,7 @@ func (x *GetMetricsRequest) String() string {
 func (*GetMetricsRequest) ProtoMessage() {}
 
 func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[33]
+	mi := &file_engine_api_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3284,7 @@ func (x *GetMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsRequest.ProtoReflect.Descriptor instead.
 func (*GetMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 type GetMetricsResponse struct {
@@ -3274,7 +3296,7 @@ type GetMetricsResponse struct {
 
 func (x *GetMetricsResponse) Reset() {
 	*x = GetMetricsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3286,7 +3308,7 @@ func (x *GetMetricsResponse) String() string {
 func (*GetMetricsResponse) ProtoMessage() {}
 
 func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[34]
+	mi := &file_engine_api_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3299,7 +3321,7 @@ func (x *GetMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetricsResponse.ProtoReflect.Descriptor instead.
 func (*GetMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetMetricsResponse) GetText() []byte {
@@ -3317,7 +3339,7 @@ type ListNetworksRequest struct {
 
 func (x *ListNetworksRequest) Reset() {
 	*x = ListNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3351,7 @@ func (x *ListNetworksRequest) String() string {
 func (*ListNetworksRequest) ProtoMessage() {}
 
 func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[35]
+	mi := &file_engine_api_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3364,7 @@ func (x *ListNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksRequest.ProtoReflect.Descriptor instead.
 func (*ListNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 type ListNetworksResponse struct {
@@ -3354,7 +3376,7 @@ type ListNetworksResponse struct {
 
 func (x *ListNetworksResponse) Reset() {
 	*x = ListNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3366,7 +3388,7 @@ func (x *ListNetworksResponse) String() string {
 func (*ListNetworksResponse) ProtoMessage() {}
 
 func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[36]
+	mi := &file_engine_api_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3379,7 +3401,7 @@ func (x *ListNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNetworksResponse.ProtoReflect.Descriptor instead.
 func (*ListNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListNetworksResponse) GetNetworks() []*NetworkStatus {
@@ -3401,7 +3423,7 @@ type NetworkStatus struct {
 
 func (x *NetworkStatus) Reset() {
 	*x = NetworkStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +3435,7 @@ func (x *NetworkStatus) String() string {
 func (*NetworkStatus) ProtoMessage() {}
 
 func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[37]
+	mi := &file_engine_api_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +3448,7 @@ func (x *NetworkStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkStatus.ProtoReflect.Descriptor instead.
 func (*NetworkStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NetworkStatus) GetNetwork() *Network {
@@ -3462,7 +3484,7 @@ type NetworkMember struct {
 
 func (x *NetworkMember) Reset() {
 	*x = NetworkMember{}
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3496,7 @@ func (x *NetworkMember) String() string {
 func (*NetworkMember) ProtoMessage() {}
 
 func (x *NetworkMember) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[38]
+	mi := &file_engine_api_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3509,7 @@ func (x *NetworkMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkMember.ProtoReflect.Descriptor instead.
 func (*NetworkMember) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NetworkMember) GetId() string {
@@ -3527,7 +3549,7 @@ type CheckNetworksRequest struct {
 
 func (x *CheckNetworksRequest) Reset() {
 	*x = CheckNetworksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3561,7 @@ func (x *CheckNetworksRequest) String() string {
 func (*CheckNetworksRequest) ProtoMessage() {}
 
 func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[39]
+	mi := &file_engine_api_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3574,7 @@ func (x *CheckNetworksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksRequest.ProtoReflect.Descriptor instead.
 func (*CheckNetworksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckNetworksRequest) GetFrom() string {
@@ -3571,7 +3593,7 @@ type CheckNetworksResponse struct {
 
 func (x *CheckNetworksResponse) Reset() {
 	*x = CheckNetworksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3605,7 @@ func (x *CheckNetworksResponse) String() string {
 func (*CheckNetworksResponse) ProtoMessage() {}
 
 func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[40]
+	mi := &file_engine_api_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3618,7 @@ func (x *CheckNetworksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckNetworksResponse.ProtoReflect.Descriptor instead.
 func (*CheckNetworksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CheckNetworksResponse) GetFindings() []*Finding {
@@ -3615,7 +3637,7 @@ type CheckStackRequest struct {
 
 func (x *CheckStackRequest) Reset() {
 	*x = CheckStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3627,7 +3649,7 @@ func (x *CheckStackRequest) String() string {
 func (*CheckStackRequest) ProtoMessage() {}
 
 func (x *CheckStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[41]
+	mi := &file_engine_api_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3640,7 +3662,7 @@ func (x *CheckStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStackRequest.ProtoReflect.Descriptor instead.
 func (*CheckStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CheckStackRequest) GetStack() string {
@@ -3659,7 +3681,7 @@ type CheckStackResponse struct {
 
 func (x *CheckStackResponse) Reset() {
 	*x = CheckStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3693,7 @@ func (x *CheckStackResponse) String() string {
 func (*CheckStackResponse) ProtoMessage() {}
 
 func (x *CheckStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[42]
+	mi := &file_engine_api_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3706,7 @@ func (x *CheckStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStackResponse.ProtoReflect.Descriptor instead.
 func (*CheckStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CheckStackResponse) GetProblems() []*ServiceProblem {
@@ -3707,7 +3729,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3719,7 +3741,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[43]
+	mi := &file_engine_api_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3732,7 +3754,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListVolumesRequest) GetStack() string {
@@ -3780,7 +3802,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3814,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[44]
+	mi := &file_engine_api_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3827,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeStatus {
@@ -3861,7 +3883,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3873,7 +3895,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[45]
+	mi := &file_engine_api_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3886,7 +3908,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeStatus) GetId() string {
@@ -4060,7 +4082,7 @@ type RemoveVolumeRequest struct {
 
 func (x *RemoveVolumeRequest) Reset() {
 	*x = RemoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +4094,7 @@ func (x *RemoveVolumeRequest) String() string {
 func (*RemoveVolumeRequest) ProtoMessage() {}
 
 func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[46]
+	mi := &file_engine_api_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +4107,7 @@ func (x *RemoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RemoveVolumeRequest) GetVolume() string {
@@ -4113,7 +4135,7 @@ type RenameVolumeRequest struct {
 
 func (x *RenameVolumeRequest) Reset() {
 	*x = RenameVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4147,7 @@ func (x *RenameVolumeRequest) String() string {
 func (*RenameVolumeRequest) ProtoMessage() {}
 
 func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[47]
+	mi := &file_engine_api_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4160,7 @@ func (x *RenameVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RenameVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RenameVolumeRequest) GetVolume() string {
@@ -4174,7 +4196,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4208,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[48]
+	mi := &file_engine_api_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4221,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveVolumeResponse) GetNodes() []string {
@@ -4245,7 +4267,7 @@ type VolumeRequest struct {
 
 func (x *VolumeRequest) Reset() {
 	*x = VolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4279,7 @@ func (x *VolumeRequest) String() string {
 func (*VolumeRequest) ProtoMessage() {}
 
 func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[49]
+	mi := &file_engine_api_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4292,7 @@ func (x *VolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRequest.ProtoReflect.Descriptor instead.
 func (*VolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *VolumeRequest) GetVolume() string {
@@ -4327,7 +4349,7 @@ type VolumeResponse struct {
 
 func (x *VolumeResponse) Reset() {
 	*x = VolumeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4361,7 @@ func (x *VolumeResponse) String() string {
 func (*VolumeResponse) ProtoMessage() {}
 
 func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[50]
+	mi := &file_engine_api_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4374,7 @@ func (x *VolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeResponse.ProtoReflect.Descriptor instead.
 func (*VolumeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *VolumeResponse) GetVolumes() []*Volume {
@@ -4396,7 +4418,7 @@ type MoveVolumeRequest struct {
 
 func (x *MoveVolumeRequest) Reset() {
 	*x = MoveVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4430,7 @@ func (x *MoveVolumeRequest) String() string {
 func (*MoveVolumeRequest) ProtoMessage() {}
 
 func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[51]
+	mi := &file_engine_api_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4443,7 @@ func (x *MoveVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveVolumeRequest.ProtoReflect.Descriptor instead.
 func (*MoveVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MoveVolumeRequest) GetVolume() string {
@@ -4475,7 +4497,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4487,7 +4509,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[52]
+	mi := &file_engine_api_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4500,7 +4522,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *VolumeMove) GetOperation() string {
@@ -4571,7 +4593,7 @@ type RestoreVolumeRequest struct {
 
 func (x *RestoreVolumeRequest) Reset() {
 	*x = RestoreVolumeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4605,7 @@ func (x *RestoreVolumeRequest) String() string {
 func (*RestoreVolumeRequest) ProtoMessage() {}
 
 func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[53]
+	mi := &file_engine_api_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4618,7 @@ func (x *RestoreVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVolumeRequest.ProtoReflect.Descriptor instead.
 func (*RestoreVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RestoreVolumeRequest) GetVolume() string {
@@ -4669,7 +4691,7 @@ type VolumeRestore struct {
 
 func (x *VolumeRestore) Reset() {
 	*x = VolumeRestore{}
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4681,7 +4703,7 @@ func (x *VolumeRestore) String() string {
 func (*VolumeRestore) ProtoMessage() {}
 
 func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[54]
+	mi := &file_engine_api_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4694,7 +4716,7 @@ func (x *VolumeRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRestore.ProtoReflect.Descriptor instead.
 func (*VolumeRestore) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *VolumeRestore) GetMove() *VolumeMove {
@@ -4743,7 +4765,7 @@ type RestoreWarning struct {
 
 func (x *RestoreWarning) Reset() {
 	*x = RestoreWarning{}
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +4777,7 @@ func (x *RestoreWarning) String() string {
 func (*RestoreWarning) ProtoMessage() {}
 
 func (x *RestoreWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[55]
+	mi := &file_engine_api_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +4790,7 @@ func (x *RestoreWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreWarning.ProtoReflect.Descriptor instead.
 func (*RestoreWarning) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RestoreWarning) GetText() string {
@@ -4804,7 +4826,7 @@ type RestoredVolume struct {
 
 func (x *RestoredVolume) Reset() {
 	*x = RestoredVolume{}
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4816,7 +4838,7 @@ func (x *RestoredVolume) String() string {
 func (*RestoredVolume) ProtoMessage() {}
 
 func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[56]
+	mi := &file_engine_api_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4829,7 +4851,7 @@ func (x *RestoredVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredVolume.ProtoReflect.Descriptor instead.
 func (*RestoredVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RestoredVolume) GetId() string {
@@ -4890,7 +4912,7 @@ type WatchVolumeOperationRequest struct {
 
 func (x *WatchVolumeOperationRequest) Reset() {
 	*x = WatchVolumeOperationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4902,7 +4924,7 @@ func (x *WatchVolumeOperationRequest) String() string {
 func (*WatchVolumeOperationRequest) ProtoMessage() {}
 
 func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[57]
+	mi := &file_engine_api_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4915,7 +4937,7 @@ func (x *WatchVolumeOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchVolumeOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchVolumeOperationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WatchVolumeOperationRequest) GetOperation() string {
@@ -4939,7 +4961,7 @@ type VolumeOperationStatus struct {
 
 func (x *VolumeOperationStatus) Reset() {
 	*x = VolumeOperationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4951,7 +4973,7 @@ func (x *VolumeOperationStatus) String() string {
 func (*VolumeOperationStatus) ProtoMessage() {}
 
 func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[58]
+	mi := &file_engine_api_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4964,7 +4986,7 @@ func (x *VolumeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperationStatus.ProtoReflect.Descriptor instead.
 func (*VolumeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *VolumeOperationStatus) GetVolumes() []*Volume {
@@ -5011,7 +5033,7 @@ type InspectServiceRequest struct {
 
 func (x *InspectServiceRequest) Reset() {
 	*x = InspectServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5023,7 +5045,7 @@ func (x *InspectServiceRequest) String() string {
 func (*InspectServiceRequest) ProtoMessage() {}
 
 func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[59]
+	mi := &file_engine_api_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5036,7 +5058,7 @@ func (x *InspectServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceRequest.ProtoReflect.Descriptor instead.
 func (*InspectServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InspectServiceRequest) GetService() string {
@@ -5062,7 +5084,7 @@ type InspectServiceResponse struct {
 
 func (x *InspectServiceResponse) Reset() {
 	*x = InspectServiceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5096,7 @@ func (x *InspectServiceResponse) String() string {
 func (*InspectServiceResponse) ProtoMessage() {}
 
 func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[60]
+	mi := &file_engine_api_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5109,7 @@ func (x *InspectServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectServiceResponse.ProtoReflect.Descriptor instead.
 func (*InspectServiceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *InspectServiceResponse) GetService() *Service {
@@ -5150,7 +5172,7 @@ type SetStackRequest struct {
 
 func (x *SetStackRequest) Reset() {
 	*x = SetStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5184,7 @@ func (x *SetStackRequest) String() string {
 func (*SetStackRequest) ProtoMessage() {}
 
 func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[61]
+	mi := &file_engine_api_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5197,7 @@ func (x *SetStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackRequest.ProtoReflect.Descriptor instead.
 func (*SetStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SetStackRequest) GetName() string {
@@ -5208,7 +5230,7 @@ type SetStackResponse struct {
 
 func (x *SetStackResponse) Reset() {
 	*x = SetStackResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5220,7 +5242,7 @@ func (x *SetStackResponse) String() string {
 func (*SetStackResponse) ProtoMessage() {}
 
 func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[62]
+	mi := &file_engine_api_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5233,7 +5255,7 @@ func (x *SetStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStackResponse.ProtoReflect.Descriptor instead.
 func (*SetStackResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetStackResponse) GetWarnings() []string {
@@ -5262,7 +5284,7 @@ type RollbackStackRequest struct {
 
 func (x *RollbackStackRequest) Reset() {
 	*x = RollbackStackRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5296,7 @@ func (x *RollbackStackRequest) String() string {
 func (*RollbackStackRequest) ProtoMessage() {}
 
 func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[63]
+	mi := &file_engine_api_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5309,7 @@ func (x *RollbackStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackStackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackStackRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RollbackStackRequest) GetStack() string {
@@ -5352,7 +5374,7 @@ type ScaleServiceRequest struct {
 
 func (x *ScaleServiceRequest) Reset() {
 	*x = ScaleServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5364,7 +5386,7 @@ func (x *ScaleServiceRequest) String() string {
 func (*ScaleServiceRequest) ProtoMessage() {}
 
 func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[64]
+	mi := &file_engine_api_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5377,7 +5399,7 @@ func (x *ScaleServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleServiceRequest.ProtoReflect.Descriptor instead.
 func (*ScaleServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ScaleServiceRequest) GetService() string {
@@ -5425,7 +5447,7 @@ type GetScalingRequest struct {
 
 func (x *GetScalingRequest) Reset() {
 	*x = GetScalingRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5459,7 @@ func (x *GetScalingRequest) String() string {
 func (*GetScalingRequest) ProtoMessage() {}
 
 func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[65]
+	mi := &file_engine_api_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5472,7 @@ func (x *GetScalingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingRequest.ProtoReflect.Descriptor instead.
 func (*GetScalingRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetScalingRequest) GetService() string {
@@ -5484,7 +5506,7 @@ type GetScalingResponse struct {
 
 func (x *GetScalingResponse) Reset() {
 	*x = GetScalingResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5496,7 +5518,7 @@ func (x *GetScalingResponse) String() string {
 func (*GetScalingResponse) ProtoMessage() {}
 
 func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[66]
+	mi := &file_engine_api_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5509,7 +5531,7 @@ func (x *GetScalingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetScalingResponse.ProtoReflect.Descriptor instead.
 func (*GetScalingResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetScalingResponse) GetSpec() *AutoscaleSpec {
@@ -5584,7 +5606,7 @@ type RestartServiceRequest struct {
 
 func (x *RestartServiceRequest) Reset() {
 	*x = RestartServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5618,7 @@ func (x *RestartServiceRequest) String() string {
 func (*RestartServiceRequest) ProtoMessage() {}
 
 func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[67]
+	mi := &file_engine_api_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5631,7 @@ func (x *RestartServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartServiceRequest.ProtoReflect.Descriptor instead.
 func (*RestartServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RestartServiceRequest) GetService() string {
@@ -5637,7 +5659,7 @@ type RollbackServiceRequest struct {
 
 func (x *RollbackServiceRequest) Reset() {
 	*x = RollbackServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5671,7 @@ func (x *RollbackServiceRequest) String() string {
 func (*RollbackServiceRequest) ProtoMessage() {}
 
 func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[68]
+	mi := &file_engine_api_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5684,7 @@ func (x *RollbackServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackServiceRequest.ProtoReflect.Descriptor instead.
 func (*RollbackServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{68}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RollbackServiceRequest) GetService() string {
@@ -5717,7 +5739,7 @@ type RemoveServiceRequest struct {
 
 func (x *RemoveServiceRequest) Reset() {
 	*x = RemoveServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5729,7 +5751,7 @@ func (x *RemoveServiceRequest) String() string {
 func (*RemoveServiceRequest) ProtoMessage() {}
 
 func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[69]
+	mi := &file_engine_api_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5742,7 +5764,7 @@ func (x *RemoveServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{69}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveServiceRequest) GetService() string {
@@ -5770,7 +5792,7 @@ type SignalRolloutRequest struct {
 
 func (x *SignalRolloutRequest) Reset() {
 	*x = SignalRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5782,7 +5804,7 @@ func (x *SignalRolloutRequest) String() string {
 func (*SignalRolloutRequest) ProtoMessage() {}
 
 func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[70]
+	mi := &file_engine_api_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5795,7 +5817,7 @@ func (x *SignalRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutRequest.ProtoReflect.Descriptor instead.
 func (*SignalRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{70}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SignalRolloutRequest) GetService() string {
@@ -5828,7 +5850,7 @@ type SignalRolloutResponse struct {
 
 func (x *SignalRolloutResponse) Reset() {
 	*x = SignalRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5840,7 +5862,7 @@ func (x *SignalRolloutResponse) String() string {
 func (*SignalRolloutResponse) ProtoMessage() {}
 
 func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[71]
+	mi := &file_engine_api_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5853,7 +5875,7 @@ func (x *SignalRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRolloutResponse.ProtoReflect.Descriptor instead.
 func (*SignalRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{71}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SignalRolloutResponse) GetFull() bool {
@@ -5873,7 +5895,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5885,7 +5907,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[72]
+	mi := &file_engine_api_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5898,7 +5920,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{72}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListJobsRequest) GetStack() string {
@@ -5924,7 +5946,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +5958,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[73]
+	mi := &file_engine_api_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +5971,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{73}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListJobsResponse) GetJobs() []*JobStatus {
@@ -5975,7 +5997,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5987,7 +6009,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[74]
+	mi := &file_engine_api_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6000,7 +6022,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{74}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *JobStatus) GetId() string {
@@ -6063,7 +6085,7 @@ type RunJobRequest struct {
 
 func (x *RunJobRequest) Reset() {
 	*x = RunJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6075,7 +6097,7 @@ func (x *RunJobRequest) String() string {
 func (*RunJobRequest) ProtoMessage() {}
 
 func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[75]
+	mi := &file_engine_api_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6088,7 +6110,7 @@ func (x *RunJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobRequest.ProtoReflect.Descriptor instead.
 func (*RunJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{75}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RunJobRequest) GetJob() string {
@@ -6121,7 +6143,7 @@ type RunJobResponse struct {
 
 func (x *RunJobResponse) Reset() {
 	*x = RunJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6133,7 +6155,7 @@ func (x *RunJobResponse) String() string {
 func (*RunJobResponse) ProtoMessage() {}
 
 func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[76]
+	mi := &file_engine_api_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6146,7 +6168,7 @@ func (x *RunJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJobResponse.ProtoReflect.Descriptor instead.
 func (*RunJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{76}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RunJobResponse) GetNumber() uint64 {
@@ -6165,7 +6187,7 @@ type CancelJobRequest struct {
 
 func (x *CancelJobRequest) Reset() {
 	*x = CancelJobRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6199,7 @@ func (x *CancelJobRequest) String() string {
 func (*CancelJobRequest) ProtoMessage() {}
 
 func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[77]
+	mi := &file_engine_api_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6212,7 @@ func (x *CancelJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobRequest.ProtoReflect.Descriptor instead.
 func (*CancelJobRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{77}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CancelJobRequest) GetJob() string {
@@ -6209,7 +6231,7 @@ type CancelJobResponse struct {
 
 func (x *CancelJobResponse) Reset() {
 	*x = CancelJobResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6221,7 +6243,7 @@ func (x *CancelJobResponse) String() string {
 func (*CancelJobResponse) ProtoMessage() {}
 
 func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[78]
+	mi := &file_engine_api_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6234,7 +6256,7 @@ func (x *CancelJobResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelJobResponse.ProtoReflect.Descriptor instead.
 func (*CancelJobResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{78}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CancelJobResponse) GetNumber() uint64 {
@@ -6253,7 +6275,7 @@ type WatchRolloutRequest struct {
 
 func (x *WatchRolloutRequest) Reset() {
 	*x = WatchRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6265,7 +6287,7 @@ func (x *WatchRolloutRequest) String() string {
 func (*WatchRolloutRequest) ProtoMessage() {}
 
 func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[79]
+	mi := &file_engine_api_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6278,7 +6300,7 @@ func (x *WatchRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRolloutRequest.ProtoReflect.Descriptor instead.
 func (*WatchRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{79}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *WatchRolloutRequest) GetService() string {
@@ -6308,7 +6330,7 @@ type RolloutStatus struct {
 
 func (x *RolloutStatus) Reset() {
 	*x = RolloutStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6342,7 @@ func (x *RolloutStatus) String() string {
 func (*RolloutStatus) ProtoMessage() {}
 
 func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[80]
+	mi := &file_engine_api_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6355,7 @@ func (x *RolloutStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutStatus.ProtoReflect.Descriptor instead.
 func (*RolloutStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{80}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RolloutStatus) GetService() string {
@@ -6431,7 +6453,7 @@ type TrafficSplit struct {
 
 func (x *TrafficSplit) Reset() {
 	*x = TrafficSplit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6443,7 +6465,7 @@ func (x *TrafficSplit) String() string {
 func (*TrafficSplit) ProtoMessage() {}
 
 func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[81]
+	mi := &file_engine_api_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6456,7 +6478,7 @@ func (x *TrafficSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSplit.ProtoReflect.Descriptor instead.
 func (*TrafficSplit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{81}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *TrafficSplit) GetSteered() bool {
@@ -6510,7 +6532,7 @@ type PreviewRolloutRequest struct {
 
 func (x *PreviewRolloutRequest) Reset() {
 	*x = PreviewRolloutRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +6544,7 @@ func (x *PreviewRolloutRequest) String() string {
 func (*PreviewRolloutRequest) ProtoMessage() {}
 
 func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[82]
+	mi := &file_engine_api_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6557,7 @@ func (x *PreviewRolloutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{82}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PreviewRolloutRequest) GetService() string {
@@ -6564,7 +6586,7 @@ type PreviewRolloutResponse struct {
 
 func (x *PreviewRolloutResponse) Reset() {
 	*x = PreviewRolloutResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6576,7 +6598,7 @@ func (x *PreviewRolloutResponse) String() string {
 func (*PreviewRolloutResponse) ProtoMessage() {}
 
 func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[83]
+	mi := &file_engine_api_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6589,7 +6611,7 @@ func (x *PreviewRolloutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRolloutResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRolloutResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{83}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PreviewRolloutResponse) GetRollout() string {
@@ -6651,7 +6673,7 @@ type SlotStatus struct {
 
 func (x *SlotStatus) Reset() {
 	*x = SlotStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6663,7 +6685,7 @@ func (x *SlotStatus) String() string {
 func (*SlotStatus) ProtoMessage() {}
 
 func (x *SlotStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[84]
+	mi := &file_engine_api_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6676,7 +6698,7 @@ func (x *SlotStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotStatus.ProtoReflect.Descriptor instead.
 func (*SlotStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{84}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SlotStatus) GetId() string {
@@ -6752,7 +6774,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6764,7 +6786,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[85]
+	mi := &file_engine_api_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6777,7 +6799,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{85}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Signal) GetName() string {
@@ -6812,7 +6834,7 @@ type LogsRequest struct {
 
 func (x *LogsRequest) Reset() {
 	*x = LogsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6824,7 +6846,7 @@ func (x *LogsRequest) String() string {
 func (*LogsRequest) ProtoMessage() {}
 
 func (x *LogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[86]
+	mi := &file_engine_api_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6837,7 +6859,7 @@ func (x *LogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
 func (*LogsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{86}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LogsRequest) GetStack() string {
@@ -6919,7 +6941,7 @@ type SetLogArchiveRequest struct {
 
 func (x *SetLogArchiveRequest) Reset() {
 	*x = SetLogArchiveRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6931,7 +6953,7 @@ func (x *SetLogArchiveRequest) String() string {
 func (*SetLogArchiveRequest) ProtoMessage() {}
 
 func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[87]
+	mi := &file_engine_api_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6944,7 +6966,7 @@ func (x *SetLogArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveRequest.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{87}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SetLogArchiveRequest) GetSize() uint64 {
@@ -6962,7 +6984,7 @@ type SetLogArchiveResponse struct {
 
 func (x *SetLogArchiveResponse) Reset() {
 	*x = SetLogArchiveResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +6996,7 @@ func (x *SetLogArchiveResponse) String() string {
 func (*SetLogArchiveResponse) ProtoMessage() {}
 
 func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[88]
+	mi := &file_engine_api_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6987,7 +7009,7 @@ func (x *SetLogArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLogArchiveResponse.ProtoReflect.Descriptor instead.
 func (*SetLogArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{88}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 type PreviewLossRequest struct {
@@ -6999,7 +7021,7 @@ type PreviewLossRequest struct {
 
 func (x *PreviewLossRequest) Reset() {
 	*x = PreviewLossRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7011,7 +7033,7 @@ func (x *PreviewLossRequest) String() string {
 func (*PreviewLossRequest) ProtoMessage() {}
 
 func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[89]
+	mi := &file_engine_api_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7024,7 +7046,7 @@ func (x *PreviewLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossRequest.ProtoReflect.Descriptor instead.
 func (*PreviewLossRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{89}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PreviewLossRequest) GetNode() string {
@@ -7046,7 +7068,7 @@ type PreviewLossResponse struct {
 
 func (x *PreviewLossResponse) Reset() {
 	*x = PreviewLossResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7058,7 +7080,7 @@ func (x *PreviewLossResponse) String() string {
 func (*PreviewLossResponse) ProtoMessage() {}
 
 func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[90]
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7071,7 +7093,7 @@ func (x *PreviewLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewLossResponse.ProtoReflect.Descriptor instead.
 func (*PreviewLossResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{90}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PreviewLossResponse) GetTasks() []*PlannedTask {
@@ -7111,7 +7133,7 @@ type ListNodeRisksRequest struct {
 
 func (x *ListNodeRisksRequest) Reset() {
 	*x = ListNodeRisksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7145,7 @@ func (x *ListNodeRisksRequest) String() string {
 func (*ListNodeRisksRequest) ProtoMessage() {}
 
 func (x *ListNodeRisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7158,7 @@ func (x *ListNodeRisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodeRisksRequest.ProtoReflect.Descriptor instead.
 func (*ListNodeRisksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListNodeRisksRequest) GetStack() string {
@@ -7158,7 +7180,7 @@ type ListNodeRisksResponse struct {
 
 func (x *ListNodeRisksResponse) Reset() {
 	*x = ListNodeRisksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7170,7 +7192,7 @@ func (x *ListNodeRisksResponse) String() string {
 func (*ListNodeRisksResponse) ProtoMessage() {}
 
 func (x *ListNodeRisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7183,7 +7205,7 @@ func (x *ListNodeRisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodeRisksResponse.ProtoReflect.Descriptor instead.
 func (*ListNodeRisksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListNodeRisksResponse) GetRisks() []*NodeRisk {
@@ -7220,7 +7242,7 @@ type NodeRisk struct {
 
 func (x *NodeRisk) Reset() {
 	*x = NodeRisk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7232,7 +7254,7 @@ func (x *NodeRisk) String() string {
 func (*NodeRisk) ProtoMessage() {}
 
 func (x *NodeRisk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7245,7 +7267,7 @@ func (x *NodeRisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRisk.ProtoReflect.Descriptor instead.
 func (*NodeRisk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *NodeRisk) GetNode() string {
@@ -7281,7 +7303,7 @@ type VolumeRisk struct {
 
 func (x *VolumeRisk) Reset() {
 	*x = VolumeRisk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7293,7 +7315,7 @@ func (x *VolumeRisk) String() string {
 func (*VolumeRisk) ProtoMessage() {}
 
 func (x *VolumeRisk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7306,7 +7328,7 @@ func (x *VolumeRisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRisk.ProtoReflect.Descriptor instead.
 func (*VolumeRisk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *VolumeRisk) GetId() string {
@@ -7339,7 +7361,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +7373,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +7386,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -7390,7 +7412,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7402,7 +7424,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7415,7 +7437,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Explanation) GetService() string {
@@ -7472,7 +7494,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7484,7 +7506,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7497,7 +7519,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -7542,7 +7564,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7554,7 +7576,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7567,7 +7589,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -7616,7 +7638,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7628,7 +7650,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7641,7 +7663,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -7668,7 +7690,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7702,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7715,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -7722,7 +7744,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7734,7 +7756,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7747,7 +7769,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -7787,7 +7809,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +7821,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +7834,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -7831,7 +7853,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7843,7 +7865,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7856,7 +7878,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -7880,7 +7902,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +7914,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +7927,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -7951,14 +7973,15 @@ type UpdateServiceRequest struct {
 	Fields  []*FieldChange         `protobuf:"bytes,2,rep,name=fields,proto3" json:"fields,omitempty"`
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
-	Confirm       bool `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Confirm       bool     `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Accept        []string `protobuf:"bytes,4,rep,name=accept,proto3" json:"accept,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7970,7 +7993,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7983,7 +8006,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -8007,6 +8030,13 @@ func (x *UpdateServiceRequest) GetConfirm() bool {
 	return false
 }
 
+func (x *UpdateServiceRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
+}
+
 type EventsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"` // empty: all
@@ -8017,7 +8047,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8059,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8072,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -8090,7 +8120,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8102,7 +8132,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8115,7 +8145,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -8269,7 +8299,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8281,7 +8311,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8294,7 +8324,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -8328,7 +8358,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8340,7 +8370,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8353,7 +8383,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -8378,7 +8408,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8390,7 +8420,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8403,7 +8433,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 type ListSecretsResponse struct {
@@ -8415,7 +8445,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8427,7 +8457,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8440,7 +8470,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -8459,7 +8489,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8471,7 +8501,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8484,7 +8514,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -8503,7 +8533,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8515,7 +8545,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8528,7 +8558,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -8548,7 +8578,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8560,7 +8590,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8573,7 +8603,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -8599,7 +8629,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8611,7 +8641,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8624,7 +8654,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RemoveSecretResponse) GetNote() string {
@@ -8642,14 +8672,15 @@ type RotateSecretRequest struct {
 	Stack  string                 `protobuf:"bytes,4,opt,name=stack,proto3" json:"stack,omitempty"`   // release only this stack; empty: all that use the secret
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
-	Confirm       bool `protobuf:"varint,5,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Confirm       bool     `protobuf:"varint,5,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Accept        []string `protobuf:"bytes,6,rep,name=accept,proto3" json:"accept,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8661,7 +8692,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8674,7 +8705,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -8712,6 +8743,13 @@ func (x *RotateSecretRequest) GetConfirm() bool {
 	return false
 }
 
+func (x *RotateSecretRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
+}
+
 type RotateSecretResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`     // of the new value
@@ -8723,7 +8761,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8735,7 +8773,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8748,7 +8786,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -8776,13 +8814,14 @@ type StartSecretRotationRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Accept        []string               `protobuf:"bytes,3,rep,name=accept,proto3" json:"accept,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8794,7 +8833,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8807,7 +8846,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -8824,6 +8863,13 @@ func (x *StartSecretRotationRequest) GetValue() []byte {
 	return nil
 }
 
+func (x *StartSecretRotationRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
+}
+
 type StartSecretRotationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rotation      *SecretRotation        `protobuf:"bytes,1,opt,name=rotation,proto3" json:"rotation,omitempty"`
@@ -8833,7 +8879,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8845,7 +8891,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8858,7 +8904,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -8877,7 +8923,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8889,7 +8935,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8902,7 +8948,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -8922,7 +8968,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8934,7 +8980,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8947,7 +8993,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -8973,7 +9019,7 @@ type GetNodeCleanupRequest struct {
 
 func (x *GetNodeCleanupRequest) Reset() {
 	*x = GetNodeCleanupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8985,7 +9031,7 @@ func (x *GetNodeCleanupRequest) String() string {
 func (*GetNodeCleanupRequest) ProtoMessage() {}
 
 func (x *GetNodeCleanupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8998,7 +9044,7 @@ func (x *GetNodeCleanupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeCleanupRequest.ProtoReflect.Descriptor instead.
 func (*GetNodeCleanupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GetNodeCleanupRequest) GetNode() string {
@@ -9017,7 +9063,7 @@ type GetNodeCleanupResponse struct {
 
 func (x *GetNodeCleanupResponse) Reset() {
 	*x = GetNodeCleanupResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9029,7 +9075,7 @@ func (x *GetNodeCleanupResponse) String() string {
 func (*GetNodeCleanupResponse) ProtoMessage() {}
 
 func (x *GetNodeCleanupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9042,7 +9088,7 @@ func (x *GetNodeCleanupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeCleanupResponse.ProtoReflect.Descriptor instead.
 func (*GetNodeCleanupResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GetNodeCleanupResponse) GetCleanup() *NodeCleanup {
@@ -9061,7 +9107,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9073,7 +9119,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9086,7 +9132,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -9107,7 +9153,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9119,7 +9165,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9132,7 +9178,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -9171,7 +9217,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9183,7 +9229,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9196,7 +9242,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -9257,7 +9303,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9269,7 +9315,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9282,7 +9328,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -9303,7 +9349,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9315,7 +9361,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9328,7 +9374,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -9360,7 +9406,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9418,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9431,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 type RebalanceRequest struct {
@@ -9398,7 +9444,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9410,7 +9456,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9423,7 +9469,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -9450,7 +9496,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9462,7 +9508,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9475,7 +9521,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -9506,7 +9552,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +9564,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +9577,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Move) GetTaskId() string {
@@ -9580,7 +9626,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9592,7 +9638,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9605,7 +9651,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -9640,7 +9686,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9652,7 +9698,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9665,7 +9711,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -9704,7 +9750,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9716,7 +9762,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9729,7 +9775,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -9789,7 +9835,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9801,7 +9847,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9814,7 +9860,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 type RotateCAResponse struct {
@@ -9825,7 +9871,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9837,7 +9883,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9850,7 +9896,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 type AutolockRequest struct {
@@ -9863,7 +9909,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9875,7 +9921,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9888,7 +9934,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -9914,7 +9960,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9926,7 +9972,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9939,7 +9985,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -9957,7 +10003,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9969,7 +10015,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9982,7 +10028,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 type UnlockKeyResponse struct {
@@ -9994,7 +10040,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10006,7 +10052,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10019,7 +10065,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -10042,7 +10088,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10054,7 +10100,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10067,7 +10113,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -10119,7 +10165,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10131,7 +10177,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10144,7 +10190,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -10197,7 +10243,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10209,7 +10255,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10222,7 +10268,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -10240,7 +10286,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10252,7 +10298,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10265,7 +10311,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -10319,7 +10365,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10331,7 +10377,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10344,7 +10390,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -10362,7 +10408,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10374,7 +10420,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10387,7 +10433,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 type RenewOperatorRequest struct {
@@ -10399,7 +10445,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10411,7 +10457,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10424,7 +10470,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -10451,7 +10497,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10463,7 +10509,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10476,7 +10522,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -10552,7 +10598,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10564,7 +10610,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10577,7 +10623,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -10644,7 +10690,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10656,7 +10702,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10669,7 +10715,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 type ListAllowancesResponse struct {
@@ -10681,7 +10727,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10693,7 +10739,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10706,7 +10752,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -10726,7 +10772,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10738,7 +10784,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10751,7 +10797,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -10776,7 +10822,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10788,7 +10834,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10801,7 +10847,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 type ListCiRulesResponse struct {
@@ -10813,7 +10859,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10825,7 +10871,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10838,7 +10884,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -10857,7 +10903,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10869,7 +10915,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10882,7 +10928,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -10900,7 +10946,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10912,7 +10958,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10925,7 +10971,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 type ListOperatorsRequest struct {
@@ -10936,7 +10982,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10948,7 +10994,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10961,7 +11007,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 type ListOperatorsResponse struct {
@@ -10973,7 +11019,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10985,7 +11031,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10998,7 +11044,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -11017,7 +11063,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11029,7 +11075,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11042,7 +11088,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -11060,7 +11106,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11072,7 +11118,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11085,7 +11131,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 type BackupRequest struct {
@@ -11096,7 +11142,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11108,7 +11154,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11121,7 +11167,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 type BackupChunk struct {
@@ -11133,7 +11179,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11145,7 +11191,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11158,7 +11204,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -11176,7 +11222,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11188,7 +11234,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11201,7 +11247,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 type ListRoutesResponse struct {
@@ -11213,7 +11259,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11225,7 +11271,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11238,7 +11284,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -11267,7 +11313,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11279,7 +11325,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11292,7 +11338,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -11376,7 +11422,7 @@ type OwnCertificateStatus struct {
 
 func (x *OwnCertificateStatus) Reset() {
 	*x = OwnCertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11388,7 +11434,7 @@ func (x *OwnCertificateStatus) String() string {
 func (*OwnCertificateStatus) ProtoMessage() {}
 
 func (x *OwnCertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11401,7 +11447,7 @@ func (x *OwnCertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnCertificateStatus.ProtoReflect.Descriptor instead.
 func (*OwnCertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *OwnCertificateStatus) GetExpiresAt() *timestamppb.Timestamp {
@@ -11430,7 +11476,7 @@ type OwnCertificateProblem struct {
 
 func (x *OwnCertificateProblem) Reset() {
 	*x = OwnCertificateProblem{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11442,7 +11488,7 @@ func (x *OwnCertificateProblem) String() string {
 func (*OwnCertificateProblem) ProtoMessage() {}
 
 func (x *OwnCertificateProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11455,7 +11501,7 @@ func (x *OwnCertificateProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnCertificateProblem.ProtoReflect.Descriptor instead.
 func (*OwnCertificateProblem) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *OwnCertificateProblem) GetKind() string {
@@ -11496,7 +11542,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11508,7 +11554,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11521,7 +11567,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -11596,7 +11642,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +11654,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +11667,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -11639,7 +11685,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11651,7 +11697,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11664,7 +11710,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 type RenewRouteRequest struct {
@@ -11676,7 +11722,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11688,7 +11734,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11701,7 +11747,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -11719,7 +11765,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11731,7 +11777,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11744,7 +11790,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 type AuditRequest struct {
@@ -11757,7 +11803,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11769,7 +11815,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11782,7 +11828,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -11808,7 +11854,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11820,7 +11866,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11833,7 +11879,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -11858,7 +11904,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11870,7 +11916,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11883,7 +11929,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -11943,7 +11989,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11955,7 +12001,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11968,7 +12014,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 type ListWebhooksRequest struct {
@@ -11979,7 +12025,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11991,7 +12037,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12004,7 +12050,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 type ListWebhooksResponse struct {
@@ -12016,7 +12062,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12028,7 +12074,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12041,7 +12087,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -12060,7 +12106,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12072,7 +12118,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12085,7 +12131,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -12103,7 +12149,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12115,7 +12161,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12128,7 +12174,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 type TestWebhookRequest struct {
@@ -12140,7 +12186,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12152,7 +12198,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12165,7 +12211,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -12183,7 +12229,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[183]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12195,7 +12241,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[183]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12208,7 +12254,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 type SetMaintenanceRequest struct {
@@ -12223,7 +12269,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[184]
+	mi := &file_engine_api_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12235,7 +12281,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[184]
+	mi := &file_engine_api_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12248,7 +12294,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -12289,7 +12335,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[185]
+	mi := &file_engine_api_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12301,7 +12347,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[185]
+	mi := &file_engine_api_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12314,7 +12360,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{185}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -12339,7 +12385,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[186]
+	mi := &file_engine_api_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12351,7 +12397,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[186]
+	mi := &file_engine_api_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12364,7 +12410,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{186}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -12378,7 +12424,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[187]
+	mi := &file_engine_api_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12390,7 +12436,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[187]
+	mi := &file_engine_api_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12403,7 +12449,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{187}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -12443,7 +12489,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[188]
+	mi := &file_engine_api_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12455,7 +12501,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[188]
+	mi := &file_engine_api_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12468,7 +12514,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{188}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -12550,7 +12596,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[189]
+	mi := &file_engine_api_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12562,7 +12608,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[189]
+	mi := &file_engine_api_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12575,7 +12621,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{189}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -12594,7 +12640,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[190]
+	mi := &file_engine_api_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12606,7 +12652,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[190]
+	mi := &file_engine_api_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12619,7 +12665,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{190}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -12749,7 +12795,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
 	"awaitsData\x12\x16\n" +
-	"\x06advice\x18\a \x01(\tR\x06advice\"\xb3\x05\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\"\xee\x04\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -12765,15 +12811,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	" \x01(\bR\areplace\x12.\n" +
 	"\asecrets\x18\v \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\f \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12'\n" +
-	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x1d\n" +
-	"\n" +
-	"guard_data\x18\x0f \x01(\bR\tguardData\x12\x19\n" +
+	"\x06source\x18\r \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x19\n" +
 	"\bno_start\x18\x10 \x01(\bR\anoStart\x12\x18\n" +
 	"\arefresh\x18\x11 \x03(\tR\arefresh\x12\x14\n" +
 	"\x05prune\x18\x12 \x03(\tR\x05prune\x12-\n" +
-	"\bcheckout\x18\x13 \x01(\v2\x11.orch.v1.CheckoutR\bcheckout\x12%\n" +
-	"\x0eguard_checkout\x18\x14 \x01(\bR\rguardCheckout\x12'\n" +
-	"\x0fguard_passwords\x18\x15 \x01(\bR\x0eguardPasswords\"\xa7\x05\n" +
+	"\bcheckout\x18\x13 \x01(\v2\x11.orch.v1.CheckoutR\bcheckout\x12\x16\n" +
+	"\x06accept\x18\x16 \x03(\tR\x06acceptJ\x04\b\x0f\x10\x10J\x04\b\x14\x10\x15J\x04\b\x15\x10\x16\".\n" +
+	"\x04Risk\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\x9a\x05\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -12793,9 +12839,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tsnapshots\x18\x0e \x03(\v2\x0f.orch.v1.VolumeR\tsnapshots\x12'\n" +
 	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x12\n" +
 	"\x04pace\x18\x10 \x01(\tR\x04pace\x121\n" +
-	"\bdetached\x18\x12 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\x12 \n" +
-	"\vreplacement\x18\x13 \x01(\tR\vreplacement\x12\x1a\n" +
-	"\blockouts\x18\x14 \x03(\tR\blockouts\"\x8d\x01\n" +
+	"\bdetached\x18\x12 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\x12#\n" +
+	"\x05risks\x18\x15 \x03(\v2\r.orch.v1.RiskR\x05risksJ\x04\b\x13\x10\x14J\x04\b\x14\x10\x15\"\x8d\x01\n" +
 	"\rResolvedImage\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1a\n" +
 	"\bresolved\x18\x02 \x01(\tR\bresolved\x12\x12\n" +
@@ -13332,11 +13377,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06config\x18\x02 \x01(\v2\x13.orch.v1.ConfigSpecR\x06config\x12\x1a\n" +
 	"\bservices\x18\x03 \x03(\tR\bservices\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
-	"\arelease\x18\x05 \x01(\x04R\arelease\"x\n" +
+	"\arelease\x18\x05 \x01(\x04R\arelease\"\x90\x01\n" +
 	"\x14UpdateServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12,\n" +
 	"\x06fields\x18\x02 \x03(\v2\x14.orch.v1.FieldChangeR\x06fields\x12\x18\n" +
-	"\aconfirm\x18\x03 \x01(\bR\aconfirm\"=\n" +
+	"\aconfirm\x18\x03 \x01(\bR\aconfirm\x12\x16\n" +
+	"\x06accept\x18\x04 \x03(\tR\x06accept\"=\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xa4\x04\n" +
@@ -13380,20 +13426,22 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"*\n" +
 	"\x14RemoveSecretResponse\x12\x12\n" +
-	"\x04note\x18\x01 \x01(\tR\x04note\"\x87\x01\n" +
+	"\x04note\x18\x01 \x01(\tR\x04note\"\x9f\x01\n" +
 	"\x13RotateSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x14\n" +
 	"\x05stack\x18\x04 \x01(\tR\x05stack\x12\x18\n" +
-	"\aconfirm\x18\x05 \x01(\bR\aconfirm\"~\n" +
+	"\aconfirm\x18\x05 \x01(\bR\aconfirm\x12\x16\n" +
+	"\x06accept\x18\x06 \x03(\tR\x06accept\"~\n" +
 	"\x14RotateSecretResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\tR\breplaced\x122\n" +
-	"\breleases\x18\x03 \x03(\v2\x16.orch.v1.ApplyResponseR\breleases\"F\n" +
+	"\breleases\x18\x03 \x03(\v2\x16.orch.v1.ApplyResponseR\breleases\"^\n" +
 	"\x1aStartSecretRotationRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"R\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
+	"\x06accept\x18\x03 \x03(\tR\x06accept\"R\n" +
 	"\x1bStartSecretRotationResponse\x123\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationR\brotation\"0\n" +
 	"\x1aWatchSecretRotationRequest\x12\x12\n" +
@@ -13870,7 +13918,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 208)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                     // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                    // 1: orch.v1.InfoResponse
@@ -13885,769 +13933,771 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*PlannedRollout)(nil),                  // 10: orch.v1.PlannedRollout
 	(*PlannedTask)(nil),                     // 11: orch.v1.PlannedTask
 	(*ApplyRequest)(nil),                    // 12: orch.v1.ApplyRequest
-	(*ApplyResponse)(nil),                   // 13: orch.v1.ApplyResponse
-	(*ResolvedImage)(nil),                   // 14: orch.v1.ResolvedImage
-	(*WatchStackRequest)(nil),               // 15: orch.v1.WatchStackRequest
-	(*StackStatus)(nil),                     // 16: orch.v1.StackStatus
-	(*ServiceStatus)(nil),                   // 17: orch.v1.ServiceStatus
-	(*RoleStatus)(nil),                      // 18: orch.v1.RoleStatus
-	(*NextStart)(nil),                       // 19: orch.v1.NextStart
-	(*ListStacksRequest)(nil),               // 20: orch.v1.ListStacksRequest
-	(*ListStacksResponse)(nil),              // 21: orch.v1.ListStacksResponse
-	(*ListReleasesRequest)(nil),             // 22: orch.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),            // 23: orch.v1.ListReleasesResponse
-	(*ListTasksRequest)(nil),                // 24: orch.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),               // 25: orch.v1.ListTasksResponse
-	(*TaskSummary)(nil),                     // 26: orch.v1.TaskSummary
-	(*ListServicesRequest)(nil),             // 27: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),            // 28: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),                // 29: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),               // 30: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),                 // 31: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),                // 32: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),               // 33: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),              // 34: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),             // 35: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),            // 36: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),                   // 37: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),                   // 38: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),            // 39: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),           // 40: orch.v1.CheckNetworksResponse
-	(*CheckStackRequest)(nil),               // 41: orch.v1.CheckStackRequest
-	(*CheckStackResponse)(nil),              // 42: orch.v1.CheckStackResponse
-	(*ListVolumesRequest)(nil),              // 43: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),             // 44: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                    // 45: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),             // 46: orch.v1.RemoveVolumeRequest
-	(*RenameVolumeRequest)(nil),             // 47: orch.v1.RenameVolumeRequest
-	(*RemoveVolumeResponse)(nil),            // 48: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),                   // 49: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),                  // 50: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),               // 51: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                      // 52: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),            // 53: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),                   // 54: orch.v1.VolumeRestore
-	(*RestoreWarning)(nil),                  // 55: orch.v1.RestoreWarning
-	(*RestoredVolume)(nil),                  // 56: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil),     // 57: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),           // 58: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),           // 59: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),          // 60: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),                 // 61: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),                // 62: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),            // 63: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),             // 64: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),               // 65: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),              // 66: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),           // 67: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),          // 68: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),            // 69: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),            // 70: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),           // 71: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),                 // 72: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),                // 73: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                       // 74: orch.v1.JobStatus
-	(*RunJobRequest)(nil),                   // 75: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),                  // 76: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),                // 77: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),               // 78: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),             // 79: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),                   // 80: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                    // 81: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),           // 82: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),          // 83: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                      // 84: orch.v1.SlotStatus
-	(*Signal)(nil),                          // 85: orch.v1.Signal
-	(*LogsRequest)(nil),                     // 86: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),            // 87: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),           // 88: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),              // 89: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),             // 90: orch.v1.PreviewLossResponse
-	(*ListNodeRisksRequest)(nil),            // 91: orch.v1.ListNodeRisksRequest
-	(*ListNodeRisksResponse)(nil),           // 92: orch.v1.ListNodeRisksResponse
-	(*NodeRisk)(nil),                        // 93: orch.v1.NodeRisk
-	(*VolumeRisk)(nil),                      // 94: orch.v1.VolumeRisk
-	(*ExplainRequest)(nil),                  // 95: orch.v1.ExplainRequest
-	(*Explanation)(nil),                     // 96: orch.v1.Explanation
-	(*DependencyStatus)(nil),                // 97: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),                 // 98: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                         // 99: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),              // 100: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),             // 101: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),              // 102: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),             // 103: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                    // 104: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),            // 105: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),                   // 106: orch.v1.EventsRequest
-	(*Event)(nil),                           // 107: orch.v1.Event
-	(*PutSecretRequest)(nil),                // 108: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),               // 109: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),              // 110: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),             // 111: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),             // 112: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),            // 113: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),             // 114: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),            // 115: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),             // 116: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),            // 117: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),      // 118: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil),     // 119: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),      // 120: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),            // 121: orch.v1.SecretRotationStatus
-	(*GetNodeCleanupRequest)(nil),           // 122: orch.v1.GetNodeCleanupRequest
-	(*GetNodeCleanupResponse)(nil),          // 123: orch.v1.GetNodeCleanupResponse
-	(*InspectNodeRequest)(nil),              // 124: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),             // 125: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),               // 126: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),              // 127: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),               // 128: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),              // 129: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),                // 130: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),               // 131: orch.v1.RebalanceResponse
-	(*Move)(nil),                            // 132: orch.v1.Move
-	(*CreateTokenRequest)(nil),              // 133: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),             // 134: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                    // 135: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),                 // 136: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),                // 137: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),                 // 138: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),                // 139: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),                // 140: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),               // 141: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),              // 142: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                    // 143: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),                 // 144: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                       // 145: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),                 // 146: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),                // 147: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),            // 148: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),             // 149: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),          // 150: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),           // 151: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),          // 152: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),                // 153: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),              // 154: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),             // 155: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),             // 156: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),            // 157: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),            // 158: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),           // 159: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),           // 160: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),          // 161: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),                   // 162: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                     // 163: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),               // 164: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),              // 165: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                     // 166: orch.v1.RouteStatus
-	(*OwnCertificateStatus)(nil),            // 167: orch.v1.OwnCertificateStatus
-	(*OwnCertificateProblem)(nil),           // 168: orch.v1.OwnCertificateProblem
-	(*CertificateStatus)(nil),               // 169: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),               // 170: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),              // 171: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),               // 172: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),              // 173: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                    // 174: orch.v1.AuditRequest
-	(*AuditResponse)(nil),                   // 175: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),               // 176: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),              // 177: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),             // 178: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),            // 179: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),            // 180: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),           // 181: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),              // 182: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),             // 183: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),           // 184: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),          // 185: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),         // 186: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),             // 187: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),         // 188: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),          // 189: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),         // 190: orch.v1.CreateLoginLinkResponse
-	nil,                                     // 191: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                     // 192: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                     // 193: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                     // 194: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                     // 195: orch.v1.ListTasksResponse.MarksEntry
-	nil,                                     // 196: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                     // 197: orch.v1.ListNodesResponse.AdviceEntry
-	nil,                                     // 198: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                     // 199: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                     // 200: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                     // 201: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                     // 202: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                     // 203: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                     // 204: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                     // 205: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                     // 206: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                         // 207: orch.v1.Cluster
-	(*durationpb.Duration)(nil),             // 208: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),           // 209: google.protobuf.Timestamp
-	(*Bundle)(nil),                          // 210: orch.v1.Bundle
-	(*GivenSecret)(nil),                     // 211: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                     // 212: orch.v1.BuiltImages
-	(*Checkout)(nil),                        // 213: orch.v1.Checkout
-	(*Change)(nil),                          // 214: orch.v1.Change
-	(*StackSpec)(nil),                       // 215: orch.v1.StackSpec
-	(*Reach)(nil),                           // 216: orch.v1.Reach
-	(*Source)(nil),                          // 217: orch.v1.Source
-	(*Image)(nil),                           // 218: orch.v1.Image
-	(*Op)(nil),                              // 219: orch.v1.Op
-	(*Volume)(nil),                          // 220: orch.v1.Volume
-	(*HealthVerdict)(nil),                   // 221: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),                   // 222: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                         // 223: orch.v1.Rollout
-	(*PortSpec)(nil),                        // 224: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),                   // 225: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),                  // 226: orch.v1.ServiceProblem
-	(*Advice)(nil),                          // 227: orch.v1.Advice
-	(*AdviceStep)(nil),                      // 228: orch.v1.AdviceStep
-	(*Release)(nil),                         // 229: orch.v1.Release
-	(*Task)(nil),                            // 230: orch.v1.Task
-	(*SidecarStatus)(nil),                   // 231: orch.v1.SidecarStatus
-	(*Node)(nil),                            // 232: orch.v1.Node
-	(*Network)(nil),                         // 233: orch.v1.Network
-	(*Finding)(nil),                         // 234: orch.v1.Finding
-	(*Backup)(nil),                          // 235: orch.v1.Backup
-	(*Replay)(nil),                          // 236: orch.v1.Replay
-	(*VolumeWork)(nil),                      // 237: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 238: orch.v1.BackupWork
-	(*Service)(nil),                         // 239: orch.v1.Service
-	(*Slot)(nil),                            // 240: orch.v1.Slot
-	(*Scale)(nil),                           // 241: orch.v1.Scale
-	(*Load)(nil),                            // 242: orch.v1.Load
-	(*LoadHistory)(nil),                     // 243: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 244: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 245: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 246: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 247: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 248: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 249: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 250: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 251: orch.v1.SecretRotation
-	(*NodeCleanup)(nil),                     // 252: orch.v1.NodeCleanup
-	(*PublicAddress)(nil),                   // 253: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 254: orch.v1.Phrase
-	(*Peer)(nil),                            // 255: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 256: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 257: orch.v1.Allowance
-	(*CiRule)(nil),                          // 258: orch.v1.CiRule
-	(*Operator)(nil),                        // 259: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 260: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 261: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 262: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 263: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 264: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 265: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 266: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 267: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 268: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 269: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 270: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 271: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 272: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 273: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 274: orch.v1.ListImagesRequest
-	(*ListImageStandingsRequest)(nil),       // 275: orch.v1.ListImageStandingsRequest
-	(*SetTagChecksRequest)(nil),             // 276: orch.v1.SetTagChecksRequest
-	(*PlanImagePruneRequest)(nil),           // 277: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 278: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 279: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 280: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 281: orch.v1.DeleteRegistryLoginRequest
-	(*GetHistoryRequest)(nil),               // 282: orch.v1.GetHistoryRequest
-	(*PutBackupTargetRequest)(nil),          // 283: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 284: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 285: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 286: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 287: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 288: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 289: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 290: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 291: orch.v1.DeleteBackupsRequest
-	(*RefreshStackRequest)(nil),             // 292: orch.v1.RefreshStackRequest
-	(*TunnelFrame)(nil),                     // 293: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 294: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 295: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 296: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 297: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 298: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 299: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 300: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 301: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 302: orch.v1.ListImagesResponse
-	(*ListImageStandingsResponse)(nil),      // 303: orch.v1.ListImageStandingsResponse
-	(*SetTagChecksResponse)(nil),            // 304: orch.v1.SetTagChecksResponse
-	(*PlanImagePruneResponse)(nil),          // 305: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 306: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 307: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 308: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 309: orch.v1.DeleteRegistryLoginResponse
-	(*GetHistoryResponse)(nil),              // 310: orch.v1.GetHistoryResponse
-	(*PutBackupTargetResponse)(nil),         // 311: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 312: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 313: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 314: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 315: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 316: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 317: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 318: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 319: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 320: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 321: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 322: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 323: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 324: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 325: orch.v1.Membership
+	(*Risk)(nil),                            // 13: orch.v1.Risk
+	(*ApplyResponse)(nil),                   // 14: orch.v1.ApplyResponse
+	(*ResolvedImage)(nil),                   // 15: orch.v1.ResolvedImage
+	(*WatchStackRequest)(nil),               // 16: orch.v1.WatchStackRequest
+	(*StackStatus)(nil),                     // 17: orch.v1.StackStatus
+	(*ServiceStatus)(nil),                   // 18: orch.v1.ServiceStatus
+	(*RoleStatus)(nil),                      // 19: orch.v1.RoleStatus
+	(*NextStart)(nil),                       // 20: orch.v1.NextStart
+	(*ListStacksRequest)(nil),               // 21: orch.v1.ListStacksRequest
+	(*ListStacksResponse)(nil),              // 22: orch.v1.ListStacksResponse
+	(*ListReleasesRequest)(nil),             // 23: orch.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),            // 24: orch.v1.ListReleasesResponse
+	(*ListTasksRequest)(nil),                // 25: orch.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),               // 26: orch.v1.ListTasksResponse
+	(*TaskSummary)(nil),                     // 27: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),             // 28: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),            // 29: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),                // 30: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),               // 31: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),                 // 32: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),                // 33: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),               // 34: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),              // 35: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),             // 36: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),            // 37: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),                   // 38: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),                   // 39: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),            // 40: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),           // 41: orch.v1.CheckNetworksResponse
+	(*CheckStackRequest)(nil),               // 42: orch.v1.CheckStackRequest
+	(*CheckStackResponse)(nil),              // 43: orch.v1.CheckStackResponse
+	(*ListVolumesRequest)(nil),              // 44: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),             // 45: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                    // 46: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),             // 47: orch.v1.RemoveVolumeRequest
+	(*RenameVolumeRequest)(nil),             // 48: orch.v1.RenameVolumeRequest
+	(*RemoveVolumeResponse)(nil),            // 49: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),                   // 50: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),                  // 51: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),               // 52: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                      // 53: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),            // 54: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),                   // 55: orch.v1.VolumeRestore
+	(*RestoreWarning)(nil),                  // 56: orch.v1.RestoreWarning
+	(*RestoredVolume)(nil),                  // 57: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil),     // 58: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),           // 59: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),           // 60: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),          // 61: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),                 // 62: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),                // 63: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),            // 64: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),             // 65: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),               // 66: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),              // 67: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),           // 68: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),          // 69: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),            // 70: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),            // 71: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),           // 72: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),                 // 73: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),                // 74: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                       // 75: orch.v1.JobStatus
+	(*RunJobRequest)(nil),                   // 76: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),                  // 77: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),                // 78: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),               // 79: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),             // 80: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),                   // 81: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                    // 82: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),           // 83: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),          // 84: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                      // 85: orch.v1.SlotStatus
+	(*Signal)(nil),                          // 86: orch.v1.Signal
+	(*LogsRequest)(nil),                     // 87: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),            // 88: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),           // 89: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),              // 90: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),             // 91: orch.v1.PreviewLossResponse
+	(*ListNodeRisksRequest)(nil),            // 92: orch.v1.ListNodeRisksRequest
+	(*ListNodeRisksResponse)(nil),           // 93: orch.v1.ListNodeRisksResponse
+	(*NodeRisk)(nil),                        // 94: orch.v1.NodeRisk
+	(*VolumeRisk)(nil),                      // 95: orch.v1.VolumeRisk
+	(*ExplainRequest)(nil),                  // 96: orch.v1.ExplainRequest
+	(*Explanation)(nil),                     // 97: orch.v1.Explanation
+	(*DependencyStatus)(nil),                // 98: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),                 // 99: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                         // 100: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),              // 101: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),             // 102: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),              // 103: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),             // 104: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                    // 105: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),            // 106: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),                   // 107: orch.v1.EventsRequest
+	(*Event)(nil),                           // 108: orch.v1.Event
+	(*PutSecretRequest)(nil),                // 109: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),               // 110: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),              // 111: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),             // 112: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),             // 113: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),            // 114: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),             // 115: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),            // 116: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),             // 117: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),            // 118: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),      // 119: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil),     // 120: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),      // 121: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),            // 122: orch.v1.SecretRotationStatus
+	(*GetNodeCleanupRequest)(nil),           // 123: orch.v1.GetNodeCleanupRequest
+	(*GetNodeCleanupResponse)(nil),          // 124: orch.v1.GetNodeCleanupResponse
+	(*InspectNodeRequest)(nil),              // 125: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),             // 126: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),               // 127: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),              // 128: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),               // 129: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),              // 130: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),                // 131: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),               // 132: orch.v1.RebalanceResponse
+	(*Move)(nil),                            // 133: orch.v1.Move
+	(*CreateTokenRequest)(nil),              // 134: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),             // 135: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                    // 136: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),                 // 137: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),                // 138: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),                 // 139: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),                // 140: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),                // 141: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),               // 142: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),              // 143: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                    // 144: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),                 // 145: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                       // 146: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),                 // 147: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),                // 148: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),            // 149: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),             // 150: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),          // 151: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),           // 152: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),          // 153: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),                // 154: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),              // 155: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),             // 156: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),             // 157: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),            // 158: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),            // 159: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),           // 160: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),           // 161: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),          // 162: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),                   // 163: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                     // 164: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),               // 165: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),              // 166: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                     // 167: orch.v1.RouteStatus
+	(*OwnCertificateStatus)(nil),            // 168: orch.v1.OwnCertificateStatus
+	(*OwnCertificateProblem)(nil),           // 169: orch.v1.OwnCertificateProblem
+	(*CertificateStatus)(nil),               // 170: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),               // 171: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),              // 172: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),               // 173: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),              // 174: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                    // 175: orch.v1.AuditRequest
+	(*AuditResponse)(nil),                   // 176: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),               // 177: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),              // 178: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),             // 179: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),            // 180: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),            // 181: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),           // 182: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),              // 183: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),             // 184: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),           // 185: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),          // 186: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),         // 187: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),             // 188: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),         // 189: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),          // 190: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),         // 191: orch.v1.CreateLoginLinkResponse
+	nil,                                     // 192: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                     // 193: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                     // 194: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                     // 195: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                     // 196: orch.v1.ListTasksResponse.MarksEntry
+	nil,                                     // 197: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                     // 198: orch.v1.ListNodesResponse.AdviceEntry
+	nil,                                     // 199: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                     // 200: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                     // 201: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                     // 202: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                     // 203: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                     // 204: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                     // 205: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                     // 206: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                     // 207: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                         // 208: orch.v1.Cluster
+	(*durationpb.Duration)(nil),             // 209: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 210: google.protobuf.Timestamp
+	(*Bundle)(nil),                          // 211: orch.v1.Bundle
+	(*GivenSecret)(nil),                     // 212: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                     // 213: orch.v1.BuiltImages
+	(*Checkout)(nil),                        // 214: orch.v1.Checkout
+	(*Change)(nil),                          // 215: orch.v1.Change
+	(*StackSpec)(nil),                       // 216: orch.v1.StackSpec
+	(*Reach)(nil),                           // 217: orch.v1.Reach
+	(*Source)(nil),                          // 218: orch.v1.Source
+	(*Image)(nil),                           // 219: orch.v1.Image
+	(*Op)(nil),                              // 220: orch.v1.Op
+	(*Volume)(nil),                          // 221: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 222: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 223: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 224: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 225: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 226: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 227: orch.v1.ServiceProblem
+	(*Advice)(nil),                          // 228: orch.v1.Advice
+	(*AdviceStep)(nil),                      // 229: orch.v1.AdviceStep
+	(*Release)(nil),                         // 230: orch.v1.Release
+	(*Task)(nil),                            // 231: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 232: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 233: orch.v1.Node
+	(*Network)(nil),                         // 234: orch.v1.Network
+	(*Finding)(nil),                         // 235: orch.v1.Finding
+	(*Backup)(nil),                          // 236: orch.v1.Backup
+	(*Replay)(nil),                          // 237: orch.v1.Replay
+	(*VolumeWork)(nil),                      // 238: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 239: orch.v1.BackupWork
+	(*Service)(nil),                         // 240: orch.v1.Service
+	(*Slot)(nil),                            // 241: orch.v1.Slot
+	(*Scale)(nil),                           // 242: orch.v1.Scale
+	(*Load)(nil),                            // 243: orch.v1.Load
+	(*LoadHistory)(nil),                     // 244: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 245: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 246: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 247: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 248: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 249: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 250: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 251: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 252: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 253: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 254: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 255: orch.v1.Phrase
+	(*Peer)(nil),                            // 256: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 257: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 258: orch.v1.Allowance
+	(*CiRule)(nil),                          // 259: orch.v1.CiRule
+	(*Operator)(nil),                        // 260: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 261: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 262: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 263: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 264: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 265: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 266: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 267: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 268: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 269: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 270: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 271: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 272: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 273: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 274: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 275: orch.v1.ListImagesRequest
+	(*ListImageStandingsRequest)(nil),       // 276: orch.v1.ListImageStandingsRequest
+	(*SetTagChecksRequest)(nil),             // 277: orch.v1.SetTagChecksRequest
+	(*PlanImagePruneRequest)(nil),           // 278: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 279: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 280: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 281: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 282: orch.v1.DeleteRegistryLoginRequest
+	(*GetHistoryRequest)(nil),               // 283: orch.v1.GetHistoryRequest
+	(*PutBackupTargetRequest)(nil),          // 284: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 285: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 286: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 287: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 288: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 289: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 290: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 291: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 292: orch.v1.DeleteBackupsRequest
+	(*RefreshStackRequest)(nil),             // 293: orch.v1.RefreshStackRequest
+	(*TunnelFrame)(nil),                     // 294: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 295: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 296: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 297: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 298: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 299: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 300: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 301: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 302: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 303: orch.v1.ListImagesResponse
+	(*ListImageStandingsResponse)(nil),      // 304: orch.v1.ListImageStandingsResponse
+	(*SetTagChecksResponse)(nil),            // 305: orch.v1.SetTagChecksResponse
+	(*PlanImagePruneResponse)(nil),          // 306: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 307: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 308: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 309: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 310: orch.v1.DeleteRegistryLoginResponse
+	(*GetHistoryResponse)(nil),              // 311: orch.v1.GetHistoryResponse
+	(*PutBackupTargetResponse)(nil),         // 312: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 313: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 314: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 315: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 316: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 317: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 318: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 319: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 320: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 321: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 322: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 323: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 324: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 325: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 326: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	207, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	208, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	208, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	208, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	209, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	210, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	211, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	212, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
-	213, // 8: orch.v1.PlanRequest.checkout:type_name -> orch.v1.Checkout
+	209, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	209, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	210, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	211, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	212, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	213, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	214, // 8: orch.v1.PlanRequest.checkout:type_name -> orch.v1.Checkout
 	5,   // 9: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	214, // 10: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	215, // 11: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	215, // 10: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	216, // 11: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 12: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 13: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
-	14,  // 14: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
+	15,  // 14: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 15: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 16: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	216, // 17: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	217, // 18: orch.v1.Plan.source:type_name -> orch.v1.Source
-	217, // 19: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	217, // 17: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	218, // 18: orch.v1.Plan.source:type_name -> orch.v1.Source
+	218, // 19: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 20: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 21: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	218, // 22: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	219, // 23: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	208, // 24: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	210, // 25: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
-	14,  // 26: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	211, // 27: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	212, // 28: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	217, // 29: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	213, // 30: orch.v1.ApplyRequest.checkout:type_name -> orch.v1.Checkout
-	214, // 31: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
-	14,  // 32: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
+	219, // 22: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	220, // 23: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	209, // 24: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	211, // 25: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	15,  // 26: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
+	212, // 27: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	213, // 28: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	218, // 29: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	214, // 30: orch.v1.ApplyRequest.checkout:type_name -> orch.v1.Checkout
+	215, // 31: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	15,  // 32: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 33: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	209, // 34: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	220, // 35: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	217, // 36: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	210, // 34: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	221, // 35: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	218, // 36: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 37: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
-	17,  // 38: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	220, // 39: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	209, // 40: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	221, // 41: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	222, // 42: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	223, // 43: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	224, // 44: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	209, // 45: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	209, // 46: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	209, // 47: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	191, // 48: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	225, // 49: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	19,  // 50: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	192, // 51: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
-	18,  // 52: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	226, // 53: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	221, // 54: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	222, // 55: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
-	227, // 56: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
-	209, // 57: orch.v1.ServiceStatus.stopping_until:type_name -> google.protobuf.Timestamp
-	228, // 58: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
-	16,  // 59: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	229, // 60: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	230, // 61: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	193, // 62: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	194, // 63: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	26,  // 64: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	195, // 65: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
-	209, // 66: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	209, // 67: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	231, // 68: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 69: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	232, // 70: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	196, // 71: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	197, // 72: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
-	198, // 73: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	199, // 74: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	37,  // 75: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	233, // 76: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	38,  // 77: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	38,  // 78: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	234, // 79: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	226, // 80: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
-	45,  // 81: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	200, // 82: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	220, // 83: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	228, // 84: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
-	227, // 85: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
-	227, // 86: orch.v1.VolumeStatus.more_room:type_name -> orch.v1.Advice
-	209, // 87: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	220, // 88: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	220, // 89: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	208, // 90: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	45,  // 91: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	220, // 92: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	209, // 93: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	52,  // 94: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	56,  // 95: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	55,  // 96: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	235, // 97: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	209, // 98: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	236, // 99: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
-	220, // 100: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	237, // 101: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	238, // 102: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	239, // 103: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 104: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	240, // 105: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	230, // 106: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	223, // 107: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	201, // 108: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	225, // 109: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	241, // 110: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	242, // 111: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	209, // 112: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	243, // 113: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	244, // 114: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 115: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	245, // 116: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	246, // 117: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	246, // 118: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	209, // 119: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	246, // 120: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	223, // 121: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 122: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	209, // 123: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	209, // 124: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 125: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 126: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 127: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	217, // 128: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	217, // 129: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	219, // 130: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	208, // 131: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	209, // 132: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	247, // 133: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 134: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	208, // 135: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	93,  // 136: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
-	93,  // 137: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
-	94,  // 138: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
-	17,  // 139: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	97,  // 140: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	98,  // 141: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	230, // 142: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	202, // 143: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	99,  // 144: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	210, // 145: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	104, // 146: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	248, // 147: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	209, // 148: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	249, // 149: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	209, // 150: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	217, // 151: orch.v1.Event.source:type_name -> orch.v1.Source
-	107, // 152: orch.v1.Event.follows:type_name -> orch.v1.Event
-	250, // 153: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 154: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	251, // 155: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	251, // 156: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	203, // 157: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	252, // 158: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	232, // 159: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	230, // 160: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 161: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	204, // 162: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	253, // 163: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	232, // 164: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	132, // 165: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	205, // 166: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	254, // 167: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	208, // 168: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	255, // 169: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	209, // 170: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	206, // 171: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	208, // 172: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	255, // 173: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	256, // 174: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	256, // 175: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	255, // 176: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	208, // 177: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	257, // 178: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	258, // 179: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	258, // 180: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	259, // 181: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	166, // 182: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	260, // 183: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	169, // 184: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	261, // 185: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	167, // 186: orch.v1.RouteStatus.own_certificate:type_name -> orch.v1.OwnCertificateStatus
-	209, // 187: orch.v1.OwnCertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	168, // 188: orch.v1.OwnCertificateStatus.problems:type_name -> orch.v1.OwnCertificateProblem
-	209, // 189: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	209, // 190: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	209, // 191: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	262, // 192: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	263, // 193: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	264, // 194: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	265, // 195: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	266, // 196: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	267, // 197: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	268, // 198: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	227, // 199: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
-	269, // 200: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 201: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 202: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 203: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	270, // 204: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	271, // 205: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	272, // 206: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	273, // 207: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	274, // 208: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	275, // 209: orch.v1.ClusterService.ListImageStandings:input_type -> orch.v1.ListImageStandingsRequest
-	276, // 210: orch.v1.ClusterService.SetTagChecks:input_type -> orch.v1.SetTagChecksRequest
-	277, // 211: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	278, // 212: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	279, // 213: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	280, // 214: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	281, // 215: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 216: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 217: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 218: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 219: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 220: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 221: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 222: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	282, // 223: orch.v1.ClusterService.GetHistory:input_type -> orch.v1.GetHistoryRequest
-	33,  // 224: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 225: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 226: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 227: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 228: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 229: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 230: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 231: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 232: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 233: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 234: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 235: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 236: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 237: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 238: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 239: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 240: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 241: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	283, // 242: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	284, // 243: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	285, // 244: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	286, // 245: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	287, // 246: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	288, // 247: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	289, // 248: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	290, // 249: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	291, // 250: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 251: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 252: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 253: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 254: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 255: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 256: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	292, // 257: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
-	64,  // 258: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 259: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 260: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 261: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 262: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 263: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 264: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 265: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 266: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 267: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 268: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 269: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 270: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 271: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 272: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	293, // 273: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	294, // 274: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 275: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 276: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 277: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 278: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 279: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 280: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 281: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 282: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	170, // 283: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	172, // 284: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	174, // 285: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	176, // 286: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	178, // 287: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	180, // 288: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	182, // 289: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	295, // 290: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	296, // 291: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	297, // 292: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	186, // 293: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	188, // 294: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	184, // 295: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 296: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 297: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 298: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 299: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 300: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 301: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 302: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 303: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 304: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 305: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 306: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 307: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 308: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 309: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 310: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 311: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 312: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 313: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 314: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 315: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 316: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 317: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 318: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 319: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	189, // 320: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 321: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 322: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 323: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 324: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	298, // 325: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	299, // 326: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	300, // 327: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	301, // 328: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	302, // 329: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	303, // 330: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
-	304, // 331: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
-	305, // 332: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	306, // 333: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	307, // 334: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	308, // 335: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	309, // 336: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 337: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 338: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 339: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 340: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 341: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 342: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 343: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	310, // 344: orch.v1.ClusterService.GetHistory:output_type -> orch.v1.GetHistoryResponse
-	34,  // 345: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 346: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 347: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 348: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 349: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 350: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 351: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 352: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 353: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 354: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 355: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 356: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 357: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 358: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 359: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 360: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 361: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 362: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	311, // 363: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	312, // 364: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	313, // 365: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	314, // 366: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	315, // 367: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	316, // 368: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	317, // 369: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	318, // 370: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	319, // 371: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 372: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 373: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 374: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 375: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 376: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 377: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 378: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
-	13,  // 379: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 380: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 381: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 382: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 383: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 384: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 385: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 386: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 387: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 388: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 389: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 390: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	320, // 391: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 392: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 393: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	293, // 394: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	321, // 395: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 396: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 397: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 398: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 399: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 400: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 401: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 402: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 403: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	171, // 404: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	173, // 405: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	175, // 406: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	177, // 407: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	179, // 408: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	181, // 409: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	183, // 410: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	322, // 411: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	323, // 412: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	324, // 413: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	187, // 414: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	187, // 415: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 416: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 417: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 418: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 419: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 420: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 421: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 422: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 423: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 424: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	325, // 425: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 426: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 427: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 428: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 429: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 430: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 431: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 432: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 433: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 434: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 435: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	257, // 436: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 437: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	258, // 438: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 439: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 440: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	190, // 441: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 442: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	322, // [322:443] is the sub-list for method output_type
-	201, // [201:322] is the sub-list for method input_type
-	201, // [201:201] is the sub-list for extension type_name
-	201, // [201:201] is the sub-list for extension extendee
-	0,   // [0:201] is the sub-list for field type_name
+	13,  // 38: orch.v1.ApplyResponse.risks:type_name -> orch.v1.Risk
+	18,  // 39: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
+	221, // 40: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	210, // 41: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	222, // 42: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	223, // 43: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	224, // 44: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	225, // 45: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	210, // 46: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	210, // 47: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	210, // 48: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	192, // 49: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	226, // 50: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	20,  // 51: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
+	193, // 52: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	19,  // 53: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
+	227, // 54: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	222, // 55: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	223, // 56: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	228, // 57: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
+	210, // 58: orch.v1.ServiceStatus.stopping_until:type_name -> google.protobuf.Timestamp
+	229, // 59: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
+	17,  // 60: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	230, // 61: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	231, // 62: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	194, // 63: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	195, // 64: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	27,  // 65: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	196, // 66: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	210, // 67: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	210, // 68: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	232, // 69: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	17,  // 70: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	233, // 71: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	197, // 72: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	198, // 73: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
+	199, // 74: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	200, // 75: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	38,  // 76: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	234, // 77: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	39,  // 78: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	39,  // 79: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	235, // 80: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	227, // 81: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	46,  // 82: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	201, // 83: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	221, // 84: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	229, // 85: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
+	228, // 86: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
+	228, // 87: orch.v1.VolumeStatus.more_room:type_name -> orch.v1.Advice
+	210, // 88: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	221, // 89: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	221, // 90: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	209, // 91: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	46,  // 92: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	221, // 93: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	210, // 94: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	53,  // 95: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	57,  // 96: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	56,  // 97: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	236, // 98: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	210, // 99: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	237, // 100: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	221, // 101: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	238, // 102: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	239, // 103: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	240, // 104: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	18,  // 105: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	241, // 106: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	231, // 107: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	224, // 108: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	202, // 109: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	226, // 110: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	242, // 111: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	243, // 112: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	210, // 113: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	244, // 114: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	245, // 115: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	75,  // 116: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	246, // 117: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	247, // 118: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	247, // 119: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	210, // 120: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	247, // 121: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	224, // 122: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	18,  // 123: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	210, // 124: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	210, // 125: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	85,  // 126: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	86,  // 127: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	82,  // 128: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	218, // 129: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	218, // 130: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	220, // 131: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	209, // 132: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	210, // 133: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	248, // 134: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 135: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	209, // 136: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	94,  // 137: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
+	94,  // 138: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
+	95,  // 139: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
+	18,  // 140: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	98,  // 141: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	99,  // 142: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	231, // 143: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	203, // 144: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	100, // 145: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	211, // 146: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	105, // 147: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	249, // 148: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	210, // 149: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	250, // 150: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	210, // 151: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	218, // 152: orch.v1.Event.source:type_name -> orch.v1.Source
+	108, // 153: orch.v1.Event.follows:type_name -> orch.v1.Event
+	251, // 154: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	14,  // 155: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	252, // 156: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	252, // 157: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	204, // 158: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	253, // 159: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	233, // 160: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	231, // 161: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 162: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	205, // 163: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	254, // 164: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	233, // 165: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	133, // 166: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	206, // 167: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	255, // 168: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	209, // 169: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	256, // 170: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	210, // 171: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	207, // 172: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	209, // 173: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	256, // 174: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	257, // 175: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	257, // 176: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	256, // 177: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	209, // 178: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	258, // 179: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	259, // 180: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	259, // 181: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	260, // 182: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	167, // 183: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	261, // 184: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	170, // 185: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	262, // 186: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	168, // 187: orch.v1.RouteStatus.own_certificate:type_name -> orch.v1.OwnCertificateStatus
+	210, // 188: orch.v1.OwnCertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	169, // 189: orch.v1.OwnCertificateStatus.problems:type_name -> orch.v1.OwnCertificateProblem
+	210, // 190: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	210, // 191: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	210, // 192: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	263, // 193: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	264, // 194: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	265, // 195: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	266, // 196: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	267, // 197: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	268, // 198: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	269, // 199: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	228, // 200: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
+	270, // 201: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 202: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 203: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 204: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	271, // 205: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	272, // 206: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	273, // 207: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	274, // 208: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	275, // 209: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	276, // 210: orch.v1.ClusterService.ListImageStandings:input_type -> orch.v1.ListImageStandingsRequest
+	277, // 211: orch.v1.ClusterService.SetTagChecks:input_type -> orch.v1.SetTagChecksRequest
+	278, // 212: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	279, // 213: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	280, // 214: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	281, // 215: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	282, // 216: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	16,  // 217: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	21,  // 218: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	23,  // 219: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	25,  // 220: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	28,  // 221: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	30,  // 222: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	32,  // 223: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	283, // 224: orch.v1.ClusterService.GetHistory:input_type -> orch.v1.GetHistoryRequest
+	34,  // 225: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	36,  // 226: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	42,  // 227: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	40,  // 228: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	44,  // 229: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	47,  // 230: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	50,  // 231: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	50,  // 232: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	50,  // 233: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	48,  // 234: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	50,  // 235: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	52,  // 236: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	52,  // 237: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	50,  // 238: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	50,  // 239: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	58,  // 240: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	54,  // 241: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	54,  // 242: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	284, // 243: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	285, // 244: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	286, // 245: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	287, // 246: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	288, // 247: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	289, // 248: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	290, // 249: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	291, // 250: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	292, // 251: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	60,  // 252: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	96,  // 253: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	101, // 254: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	103, // 255: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	62,  // 256: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	64,  // 257: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	293, // 258: orch.v1.ClusterService.RefreshStack:input_type -> orch.v1.RefreshStackRequest
+	65,  // 259: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	66,  // 260: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	106, // 261: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	68,  // 262: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	69,  // 263: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	70,  // 264: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	71,  // 265: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	73,  // 266: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	76,  // 267: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	78,  // 268: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	80,  // 269: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	83,  // 270: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	87,  // 271: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	88,  // 272: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	107, // 273: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	294, // 274: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	295, // 275: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	109, // 276: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	111, // 277: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	115, // 278: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	113, // 279: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	117, // 280: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	119, // 281: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	121, // 282: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	165, // 283: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	171, // 284: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	173, // 285: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	175, // 286: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	177, // 287: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	179, // 288: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	181, // 289: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	183, // 290: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	296, // 291: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	297, // 292: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	298, // 293: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	187, // 294: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	189, // 295: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	185, // 296: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	125, // 297: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	123, // 298: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	127, // 299: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	90,  // 300: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	92,  // 301: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	129, // 302: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	131, // 303: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	134, // 304: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	136, // 305: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	137, // 306: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	139, // 307: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	141, // 308: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	143, // 309: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	159, // 310: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	161, // 311: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	149, // 312: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	144, // 313: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	145, // 314: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	147, // 315: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	151, // 316: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	152, // 317: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	154, // 318: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	155, // 319: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	157, // 320: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	190, // 321: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	163, // 322: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 323: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 324: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	14,  // 325: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	299, // 326: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	300, // 327: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	301, // 328: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	302, // 329: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	303, // 330: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	304, // 331: orch.v1.ClusterService.ListImageStandings:output_type -> orch.v1.ListImageStandingsResponse
+	305, // 332: orch.v1.ClusterService.SetTagChecks:output_type -> orch.v1.SetTagChecksResponse
+	306, // 333: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	307, // 334: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	308, // 335: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	309, // 336: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	310, // 337: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	17,  // 338: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	22,  // 339: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	24,  // 340: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	26,  // 341: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	29,  // 342: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	31,  // 343: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	33,  // 344: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	311, // 345: orch.v1.ClusterService.GetHistory:output_type -> orch.v1.GetHistoryResponse
+	35,  // 346: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	37,  // 347: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	43,  // 348: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	41,  // 349: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	45,  // 350: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	49,  // 351: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	51,  // 352: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	51,  // 353: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	51,  // 354: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	14,  // 355: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	51,  // 356: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	53,  // 357: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	53,  // 358: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	53,  // 359: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	51,  // 360: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	59,  // 361: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	55,  // 362: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	55,  // 363: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	312, // 364: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	313, // 365: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	314, // 366: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	315, // 367: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	316, // 368: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	317, // 369: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	318, // 370: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	319, // 371: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	320, // 372: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	61,  // 373: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	97,  // 374: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	102, // 375: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	104, // 376: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	63,  // 377: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	14,  // 378: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	14,  // 379: orch.v1.ClusterService.RefreshStack:output_type -> orch.v1.ApplyResponse
+	14,  // 380: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	67,  // 381: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	14,  // 382: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	14,  // 383: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	14,  // 384: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	14,  // 385: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	72,  // 386: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	74,  // 387: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	77,  // 388: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	79,  // 389: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	81,  // 390: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	84,  // 391: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	321, // 392: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	89,  // 393: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	108, // 394: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	294, // 395: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	322, // 396: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	110, // 397: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	112, // 398: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	116, // 399: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	114, // 400: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	118, // 401: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	120, // 402: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	122, // 403: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	166, // 404: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	172, // 405: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	174, // 406: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	176, // 407: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	178, // 408: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	180, // 409: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	182, // 410: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	184, // 411: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	323, // 412: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	324, // 413: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	325, // 414: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	188, // 415: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	188, // 416: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	186, // 417: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	126, // 418: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	124, // 419: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	128, // 420: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	91,  // 421: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	93,  // 422: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	130, // 423: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	132, // 424: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	135, // 425: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	326, // 426: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	138, // 427: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	140, // 428: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	142, // 429: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	150, // 430: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	160, // 431: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	162, // 432: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	150, // 433: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	150, // 434: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	146, // 435: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	148, // 436: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	258, // 437: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	153, // 438: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	259, // 439: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	156, // 440: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	158, // 441: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	191, // 442: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	164, // 443: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	323, // [323:444] is the sub-list for method output_type
+	202, // [202:323] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -14676,19 +14726,19 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[45].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[49].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[66].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[87].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[150].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[188].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[46].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[50].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[67].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[88].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[151].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[189].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   207,
+			NumMessages:   208,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

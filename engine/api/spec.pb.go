@@ -44,7 +44,8 @@ type StackSpec struct {
 	Labels        map[string]string      `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Origin        string                 `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	Notify        []*NotifySpec          `protobuf:"bytes,10,rep,name=notify,proto3" json:"notify,omitempty"`
-	Ttl           *durationpb.Duration   `protobuf:"bytes,11,opt,name=ttl,proto3" json:"ttl,omitempty"` // it is removed this long after its newest release; unset: never
+	Ttl           *durationpb.Duration   `protobuf:"bytes,11,opt,name=ttl,proto3" json:"ttl,omitempty"`         // it is removed this long after its newest release; unset: never
+	Cluster       string                 `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"` // the name of the only cluster that deploys it; empty: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -161,6 +162,13 @@ func (x *StackSpec) GetTtl() *durationpb.Duration {
 		return x.Ttl
 	}
 	return nil
+}
+
+func (x *StackSpec) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
 }
 
 // NotifySpec declares a Webhook of the stack.
@@ -3549,7 +3557,8 @@ type VolumeSpec struct {
 	RenamedFrom string                 `protobuf:"bytes,13,opt,name=renamed_from,json=renamedFrom,proto3" json:"renamed_from,omitempty"` // its previous name. Only evaluation sets it: a release never has it.
 	// Names of Docker volumes that may have its data from before. Only the leader reads them; see Volume.former.
 	Formerly []string    `protobuf:"bytes,9,rep,name=formerly,proto3" json:"formerly,omitempty"`
-	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"` // unset: it has none. Assignments leave it out.
+	Backup   *BackupSpec `protobuf:"bytes,10,opt,name=backup,proto3" json:"backup,omitempty"`                      // unset: it has none. Assignments leave it out.
+	NoBackup bool        `protobuf:"varint,25,opt,name=no_backup,json=noBackup,proto3" json:"no_backup,omitempty"` // it gets no backup by default
 	// Empty: services that share it have one copy, and the replicas of a single service have one on each node.
 	Copies  string     `protobuf:"bytes,12,opt,name=copies,proto3" json:"copies,omitempty"`    // one | per_node
 	Files   []*FileRef `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`      // configs that a new copy starts with, by their paths in the volume
@@ -3671,6 +3680,13 @@ func (x *VolumeSpec) GetBackup() *BackupSpec {
 		return x.Backup
 	}
 	return nil
+}
+
+func (x *VolumeSpec) GetNoBackup() bool {
+	if x != nil {
+		return x.NoBackup
+	}
+	return false
 }
 
 func (x *VolumeSpec) GetCopies() string {
@@ -3804,6 +3820,7 @@ type BackupSpec struct {
 	Timeout       *durationpb.Duration `protobuf:"bytes,11,opt,name=timeout,proto3" json:"timeout,omitempty"`                            // of one run
 	Verify        string               `protobuf:"bytes,12,opt,name=verify,proto3" json:"verify,omitempty"`                              // name of a job of the stack; empty: a check only restores the backup
 	VerifyEvery   *durationpb.Duration `protobuf:"bytes,13,opt,name=verify_every,json=verifyEvery,proto3" json:"verify_every,omitempty"` // unset: only operators start checks
+	Automatic     bool                 `protobuf:"varint,14,opt,name=automatic,proto3" json:"automatic,omitempty"`                       // the engine has added it to a volume that declares none
 	Origin        string               `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3928,6 +3945,13 @@ func (x *BackupSpec) GetVerifyEvery() *durationpb.Duration {
 		return x.VerifyEvery
 	}
 	return nil
+}
+
+func (x *BackupSpec) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
 }
 
 func (x *BackupSpec) GetOrigin() string {
@@ -4670,7 +4694,7 @@ var File_engine_api_spec_proto protoreflect.FileDescriptor
 
 const file_engine_api_spec_proto_rawDesc = "" +
 	"\n" +
-	"\x15engine/api/spec.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\"\xc3\x04\n" +
+	"\x15engine/api/spec.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\"\xe3\x04\n" +
 	"\tStackSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\bservices\x18\x02 \x03(\v2\x14.orch.v1.ServiceSpecR\bservices\x120\n" +
@@ -4686,7 +4710,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06notify\x18\n" +
 	" \x03(\v2\x13.orch.v1.NotifySpecB\x04\x88\xb5\x18\n" +
 	"R\x06notify\x121\n" +
-	"\x03ttl\x18\v \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\x03ttl\x1a9\n" +
+	"\x03ttl\x18\v \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\x03ttl\x12\x1e\n" +
+	"\acluster\x18\f \x01(\tB\x04\x88\xb5\x18\x0fR\acluster\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
@@ -5112,7 +5137,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\fcompose_name\x18\b \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vcomposeName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x06\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -5126,7 +5151,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\frenamed_from\x18\r \x01(\tB\x04\x88\xb5\x18\fR\vrenamedFrom\x12(\n" +
 	"\bformerly\x18\t \x03(\tB\f\x88\xb5\x18\v\x90\xb5\x18\x01\x98\xb5\x18\x01R\bformerly\x121\n" +
 	"\x06backup\x18\n" +
-	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12 \n" +
+	" \x01(\v2\x13.orch.v1.BackupSpecB\x04\x88\xb5\x18\vR\x06backup\x12%\n" +
+	"\tno_backup\x18\x19 \x01(\bB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\bnoBackup\x12 \n" +
 	"\x06copies\x18\f \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x06copies\x12,\n" +
 	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\"\n" +
 	"\areplica\x18\x15 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\areplica\x12?\n" +
@@ -5140,7 +5166,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\vHistorySpec\x12\x18\n" +
 	"\x02of\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02of\x12\x1e\n" +
 	"\x05spans\x18\x02 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05spans\x12 \n" +
-	"\x06replay\x18\x03 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\"\xc5\x04\n" +
+	"\x06replay\x18\x03 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\"\xe9\x04\n" +
 	"\n" +
 	"BackupSpec\x12\x1c\n" +
 	"\x06target\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x06target\x125\n" +
@@ -5156,7 +5182,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	" \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\bmaxPause\x129\n" +
 	"\atimeout\x18\v \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\atimeout\x12\x1c\n" +
 	"\x06verify\x18\f \x01(\tB\x04\x88\xb5\x18\vR\x06verify\x12B\n" +
-	"\fverify_every\x18\r \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\vverifyEvery\x12\x1c\n" +
+	"\fverify_every\x18\r \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\vR\vverifyEvery\x12\"\n" +
+	"\tautomatic\x18\x0e \x01(\bB\x04\x88\xb5\x18\x0fR\tautomatic\x12\x1c\n" +
 	"\x06origin\x18\x0f \x01(\tB\x04\x88\xb5\x18\vR\x06origin\"\xa2\x01\n" +
 	"\n" +
 	"BackupKeep\x12\x1c\n" +

@@ -2468,9 +2468,13 @@ type Checkout struct {
 	RootCommits []string               `protobuf:"bytes,3,rep,name=root_commits,json=rootCommits,proto3" json:"root_commits,omitempty"` // those without a parent; a shallow clone knows none
 	Subfolder   string                 `protobuf:"bytes,4,opt,name=subfolder,proto3" json:"subfolder,omitempty"`                        // the path of folder in the repository, such as "."; empty: it is in none
 	// From --env-file; empty: .env. Paths are relative to folder, unless the file is outside the project.
-	EnvFiles      []string `protobuf:"bytes,5,rep,name=env_files,json=envFiles,proto3" json:"env_files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	EnvFiles []string `protobuf:"bytes,5,rep,name=env_files,json=envFiles,proto3" json:"env_files,omitempty"`
+	// The names of the variables that its Compose files use: those with a value, and those without one if it has no env
+	// file at all.
+	SetVariables   []string `protobuf:"bytes,6,rep,name=set_variables,json=setVariables,proto3" json:"set_variables,omitempty"`
+	UnsetVariables []string `protobuf:"bytes,7,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Checkout) Reset() {
@@ -2534,6 +2538,20 @@ func (x *Checkout) GetSubfolder() string {
 func (x *Checkout) GetEnvFiles() []string {
 	if x != nil {
 		return x.EnvFiles
+	}
+	return nil
+}
+
+func (x *Checkout) GetSetVariables() []string {
+	if x != nil {
+		return x.SetVariables
+	}
+	return nil
+}
+
+func (x *Checkout) GetUnsetVariables() []string {
+	if x != nil {
+		return x.UnsetVariables
 	}
 	return nil
 }
@@ -7468,13 +7486,15 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fstarts_stack\x18\x18 \x01(\bB\x04\x88\xb5\x18\x0fR\vstartsStack\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb6\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x90\x02\n" +
 	"\bCheckout\x12\x1c\n" +
 	"\x06folder\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x06folder\x12\x1c\n" +
 	"\x06remote\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\x06remote\x12'\n" +
 	"\froot_commits\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\vrootCommits\x12\"\n" +
 	"\tsubfolder\x18\x04 \x01(\tB\x04\x88\xb5\x18\x0eR\tsubfolder\x12!\n" +
-	"\tenv_files\x18\x05 \x03(\tB\x04\x88\xb5\x18\x0eR\benvFiles\"\xe9\x02\n" +
+	"\tenv_files\x18\x05 \x03(\tB\x04\x88\xb5\x18\x0eR\benvFiles\x12)\n" +
+	"\rset_variables\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0fR\fsetVariables\x12-\n" +
+	"\x0funset_variables\x18\a \x03(\tB\x04\x88\xb5\x18\x0fR\x0eunsetVariables\"\xe9\x02\n" +
 	"\n" +
 	"Regression\x12\x1e\n" +
 	"\aservice\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\aservice\x12\x1e\n" +

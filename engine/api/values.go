@@ -17,6 +17,15 @@ const (
 	RoleView   = "view"
 )
 
+// Names of a Risk.
+const (
+	RiskEmptyData    = "empty-data"
+	RiskLockout      = "lockout"
+	RiskOtherProject = "other-project"
+	RiskOtherEnv     = "other-env"
+	RiskSecondStack  = "second-stack"
+)
+
 // Availability of a node, set by operators: it gets tasks, gets no new ones, or is emptied.
 const (
 	NodeActive = "active"

@@ -12,28 +12,32 @@ import (
 	"orch/engine/api"
 )
 
-func TestApplyGuardsDataForClientsThatAsk(t *testing.T) {
+func TestApplyRefusesToLoseDataUnlessThatIsAccepted(t *testing.T) {
 	d := newDesk(t)
-	apply := func(volume string, r *api.ApplyRequest) *api.ApplyResponse {
+	apply := func(volume string, r *api.ApplyRequest) (*connect.Response[api.ApplyResponse], error) {
 		db := container("db")
 		db.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: volume, Target: "/d"}}
 		d.stack, r.Bundle = stackOf("s", db), &api.Bundle{Hash: "s"}
 		d.stack.Volumes = []*api.VolumeSpec{{Name: volume}}
-		out, err := d.Apply(t.Context(), connect.NewRequest(r))
-		require.NoError(t, err)
-		require.NoError(t, d.world.Advance(time.Minute))
-		return out.Msg
+		defer func() { require.NoError(t, d.world.Advance(time.Minute)) }()
+		return d.Apply(t.Context(), connect.NewRequest(r))
 	}
-	require.True(t, apply("a", &api.ApplyRequest{GuardData: true}).Changed)
-	require.True(t, apply("b", &api.ApplyRequest{GuardData: true}).Unconfirmed)
+	_, err := apply("a", &api.ApplyRequest{})
+	require.NoError(t, err)
 
-	older := apply("b", &api.ApplyRequest{Confirm: true})
-	require.True(t, older.Unconfirmed)
-	require.Equal(t, []string{older.Detached[0].Text}, older.Reverts)
+	for _, r := range []*api.ApplyRequest{{}, {Force: true, Replace: true, Accept: []string{api.RiskLockout}}} {
+		_, err = apply("b", r)
+		require.ErrorContains(t, err, "use --accept empty-data")
+	}
+	question, err := apply("b", &api.ApplyRequest{Confirm: true})
+	require.NoError(t, err)
+	require.True(t, question.Msg.Unconfirmed)
+	require.Equal(t, api.RiskEmptyData, question.Msg.Risks[0].Name)
 
-	unguarded := apply("b", &api.ApplyRequest{})
-	require.EqualValues(t, 2, unguarded.Release)
-	require.True(t, unguarded.Detached[0].StartsEmpty)
+	accepted, err := apply("b", &api.ApplyRequest{Confirm: true, Accept: []string{api.RiskEmptyData}})
+	require.NoError(t, err)
+	require.EqualValues(t, 2, accepted.Msg.Release)
+	require.True(t, accepted.Msg.Detached[0].StartsEmpty)
 }
 
 // pathSpy notes whether any node was asked to look at a path that the cluster doesn't know.

@@ -31,7 +31,7 @@ func (d *desk) keeping(image string, mounts ...*api.Mount) *api.ApplyResponse {
 	svc.Task.KeepImageVolumes, svc.Task.Mounts = true, mounts
 	svc.Update = &api.RolloutPolicy{Order: api.OrderStartFirst, Parallelism: "1"}
 	d.asked = nil
-	r := d.apply(&api.ApplyRequest{})
+	r := d.apply(&api.ApplyRequest{Accept: []string{api.RiskEmptyData}})
 	if err := d.world.Advance(time.Minute); err != nil {
 		d.Fatal(err)
 	}

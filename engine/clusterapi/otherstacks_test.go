@@ -59,7 +59,7 @@ func stackOf(name string, services ...*api.ServiceSpec) *api.StackSpec {
 
 func (d *desk) run(s *api.StackSpec, force bool) (*api.ApplyResponse, error) {
 	d.stack = s
-	ask := &api.ApplyRequest{Bundle: &api.Bundle{Hash: s.Name}, Force: force}
+	ask := &api.ApplyRequest{Bundle: &api.Bundle{Hash: s.Name}, Force: force, Accept: []string{api.RiskEmptyData}}
 	r, err := d.Apply(d.Context(), connect.NewRequest(ask))
 	if err != nil {
 		return nil, err

@@ -29,6 +29,7 @@ func (s *Server) Plan(
 		return nil, s.draftError(err)
 	}
 	plan.Warnings = append(plan.Warnings, memoryLimitWarnings(ctx, s.Store.View(), s.Nodes, d.Release.Spec)...)
+	plan.Warnings = append(plan.Warnings, s.noteDefaultBackups(ctx, d)...)
 	plan.Reaches = changedReaches(s.Store.View(), d)
 	plan.Detached = s.findDetachedData(ctx, d, withSizes)
 	// Some operators can see this stack without being allowed to deploy it, so say which configs they could read.
@@ -50,39 +51,33 @@ func (s *Server) Apply(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	// Two things need the operator's consent: undoing a change that was made without the playbook, such as a scale, and
-	// starting a service without the data that it has now. With Confirm, the client wants to ask about both, and with
-	// GuardData, about the data. Then nothing is committed, and it sends the request again once the operator agrees.
+	accepted := r.Msg.Accept
+	if r.Msg.Replace {
+		accepted = append(accepted, api.RiskOtherProject, api.RiskOtherEnv)
+	}
 	reverts := d.Reverts(s.Store.View(), time.Now())
 	detached := s.findDetachedData(ctx, d, withSizes)
-	emptyStarts := draft.EmptyStarts(detached)
-	asksAboutReverts := len(reverts) > 0 && r.Msg.Confirm
-	asksAboutData := len(emptyStarts) > 0 && (r.Msg.Confirm || r.Msg.GuardData)
-	replacement := "" // with GuardCheckout, it also asks if the playbook may be meant for another stack
-	if r.Msg.GuardCheckout && !r.Msg.Replace {
-		replacement = d.Replacement(s.Store.View()).Text
-	}
-	asksAboutPasswords := len(d.Lockouts) > 0 && r.Msg.GuardPasswords
-	asksAboutLoss := asksAboutReverts || asksAboutData || replacement != ""
-	if asksAboutLoss || asksAboutPasswords {
+	risks := d.Risks(s.Store.View(), detached, accepted)
+	// With Confirm, the client wants to ask the operator, and sends the request again once that agrees.
+	asksAboutReverts := len(reverts) > 0 && r.Msg.PlanHash == "" // a saved plan has shown them
+	if r.Msg.Confirm && (asksAboutReverts || len(risks) > 0) {
 		out := previewOf(d)
-		if asksAboutPasswords {
-			out.Lockouts = d.Lockouts
+		out.Detached, out.Risks = detached, risks
+		if asksAboutReverts {
+			out.Reverts = reverts
 		}
-		out.Reverts, out.Detached, out.Replacement = reverts, detached, replacement
 		out.SpecHash = d.Hash() // lets the next request insist on the spec that the operator was asked about
-		if !r.Msg.GuardData {   // an older client only shows this list
-			for _, x := range emptyStarts {
-				out.Reverts = append(out.Reverts, x.Text)
-			}
-		}
 		return connect.NewResponse(out), nil
 	}
-	lowLimits := memoryLimitWarnings(ctx, s.Store.View(), s.Nodes, d.Release.Spec) // before the services change
+	if err := draft.RefuseRisks(risks); err != nil {
+		return nil, s.draftError(err)
+	}
+	// These compare the draft with what the stack runs, so they come before the commit.
+	notes := append(memoryLimitWarnings(ctx, s.Store.View(), s.Nodes, d.Release.Spec), s.noteDefaultBackups(ctx, d)...)
 	out, err := s.commit(ctx, d)
 	if err == nil {
 		out.Msg.Reverts, out.Msg.Detached = reverts, detached
-		out.Msg.Warnings = append(out.Msg.Warnings, lowLimits...)
+		out.Msg.Warnings = append(out.Msg.Warnings, notes...)
 	}
 	return out, err
 }

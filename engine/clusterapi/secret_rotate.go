@@ -65,7 +65,7 @@ func (s *Server) RotateSecret(
 	}
 	// A digest is how an older client takes a failed rotation back, which must not be refused.
 	if !dryRun && r.Msg.Digest == "" {
-		if err := s.drafts().CheckPresenceForRotation(ctx, stacks, value); err != nil {
+		if err := s.drafts().CheckRotation(ctx, stacks, value, r.Msg.Accept); err != nil {
 			return nil, s.draftError(err)
 		}
 	}

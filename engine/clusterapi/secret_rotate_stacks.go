@@ -37,10 +37,10 @@ func (s *Server) StartSecretRotation(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	rotation, err := s.startRotation(ctx, value)
+	rotation, err := s.startRotation(ctx, value, r.Msg.Accept)
 	// The loop may just have advanced the rotation that this one supersedes.
 	for try := 1; hasLostRace(err) && try < maxStarts; try++ {
-		rotation, err = s.startRotation(ctx, value)
+		rotation, err = s.startRotation(ctx, value, r.Msg.Accept)
 	}
 	if err != nil {
 		return nil, err
@@ -52,7 +52,9 @@ func (s *Server) StartSecretRotation(
 const maxStarts = 3
 
 // startRotation commits a new rotation, unless one to the same value is in progress, and returns it.
-func (s *Server) startRotation(ctx context.Context, value *api.SecretValue) (*api.SecretRotation, error) {
+func (s *Server) startRotation(
+	ctx context.Context, value *api.SecretValue, accepted []string,
+) (*api.SecretRotation, error) {
 	v, by := s.Store.View(), ca.From(ctx)
 	if v.CurrentSecret(wholeCluster, value.Name) == nil {
 		return nil, notFound(v, "secret", value.Name)
@@ -61,7 +63,7 @@ func (s *Server) startRotation(ctx context.Context, value *api.SecretValue) (*ap
 		return running, nil
 	}
 	stacks := rotate.Stacks(v, v.CurrentSecret(wholeCluster, value.Name))
-	if err := s.drafts().CheckPresenceForRotation(ctx, stacks, value); err != nil {
+	if err := s.drafts().CheckRotation(ctx, stacks, value, accepted); err != nil {
 		return nil, s.draftError(err)
 	}
 	c, err := rotate.Planner{Key: s.Key}.Start(v, value, by.ID, by.Address)

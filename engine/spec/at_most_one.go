@@ -24,7 +24,8 @@ func AtMostOneConflict(s *api.ServiceSpec) string {
 	case s.Autoscale.GetMax() > 1:
 		return "at_most_one allows one task, so the service may only sleep: write autoscale(min = 0, max = 1)"
 	case s.Replicas > 1:
-		return "at_most_one allows one task, so replicas must be 0 or 1"
+		return "at_most_one allows one task, so replicas must be 0 or 1; it is the default for a writer on shared " +
+			"storage, unless the file declares several replicas or shared = True"
 	case s.Job.GetParallelism() > 1:
 		return "at_most_one allows one task at a time, so parallelism must be 1"
 	case s.Update.GetOrder() == api.OrderStartFirst || s.Rollback.GetOrder() == api.OrderStartFirst:

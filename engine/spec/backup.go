@@ -20,6 +20,27 @@ const shortestBackupInterval = time.Minute
 // DefaultVerifyEvery returns how often backups with a job are verified, unless the playbook says otherwise.
 func DefaultVerifyEvery() *durationpb.Duration { return durationpb.New(7 * 24 * time.Hour) }
 
+// MayGetDefaultBackup reports whether a volume is backed up although it declares no backup, if its cluster has a
+// target. A replica isn't, as the files of one member may be of no use without those of its peers.
+func MayGetDefaultBackup(stack *api.StackSpec, v *api.VolumeSpec) bool {
+	isPreview := stack.Ttl != nil
+	return !v.NoBackup && !v.Replica && !isPreview && whyNotCopyable(v) == ""
+}
+
+// DefaultBackup returns backup(target) for a volume of a stack, or nil if no service mounts that.
+func DefaultBackup(stack *api.StackSpec, v *api.VolumeSpec, target string) *api.BackupSpec {
+	b := &api.BackupSpec{
+		Automatic: true, Target: target, Every: durationpb.New(24 * time.Hour), Consistency: api.ConsistencyPause,
+		Keep:     &api.BackupKeep{Hourly: 24, Daily: 14, Monthly: 6},
+		MaxPause: durationpb.New(30 * time.Second), Timeout: durationpb.New(12 * time.Hour), Origin: v.Origin,
+	}
+	b.Service = BackupService(stack, &api.VolumeSpec{Name: v.Name, Backup: b})
+	if b.Service == "" {
+		return nil
+	}
+	return b
+}
+
 // BackupService returns the service for the backup of a volume that doesn't name one: writers come before readers,
 // then services before jobs, and then the name decides. It returns "" if nothing mounts the volume, or if the backup
 // has commands and only the name would decide who runs them.

@@ -157,6 +157,6 @@ func serviceEffect(old, new *api.ServiceSpec) string {
 func stackOnly(s *api.StackSpec) *api.StackSpec {
 	return &api.StackSpec{
 		Name: s.Name, OnFailure: s.OnFailure, MaxParallel: s.MaxParallel, Labels: s.Labels, Notify: s.Notify,
-		Ttl: s.Ttl,
+		Ttl: s.Ttl, Cluster: s.Cluster,
 	}
 }

@@ -26,6 +26,14 @@ func IsLocal(v *api.VolumeSpec) bool {
 	return !slices.Contains(foreignFileSystems, strings.TrimPrefix(strings.ToLower(v.Options["type"]), "fuse."))
 }
 
+// IsOnSharedStorage reports whether every node can mount the same data. v is the mount's volume, if it has one.
+func IsOnSharedStorage(m *api.Mount, v *api.VolumeSpec) bool {
+	if strings.Contains(m.Source, api.TaskPlaceholder("id")) {
+		return false // no other task has this data
+	}
+	return m.Unpinned || (m.Type == api.MountVolume && !IsLocal(v))
+}
+
 // networkDrivers has words in the names of Docker's volume plugins whose volumes every node can mount.
 var networkDrivers = []string{
 	"azurefile", "beegfs", "ceph", "cephfs", "cifs", "cloudstor", "efs", "gcsfuse", "gluster", "glusterfs", "hetzner",

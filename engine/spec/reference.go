@@ -15,10 +15,10 @@ import (
 // IsInOtherStack reports whether a service's or network's name refers to another stack.
 func IsInOtherStack(name string) bool { return strings.Contains(name, "/") }
 
-// Reference is a use of another stack's service.
+// Reference is a use of another service.
 type Reference struct {
 	Service   string // that uses it: a name in its stack
-	To        string // STACK/SERVICE
+	To        string // a name in the stack, or STACK/SERVICE
 	Condition string // that the service waits for; "": it reads the address of To
 	Role      string // that it waits for, with Condition
 	Port      uint32 // whose address it reads; 0: only the host's name
@@ -33,19 +33,35 @@ func References(s *api.StackSpec) []Reference {
 	for _, svc := range s.GetServices() {
 		all = append(all, referencesOf(s, svc)...)
 	}
-	return all
+	return slices.DeleteFunc(all, func(r Reference) bool { return !IsInOtherStack(r.To) })
+}
+
+// Dependencies returns the names of the services that a stack's services wait for, or whose addresses they use.
+func Dependencies(s *api.StackSpec) map[string]bool {
+	names := map[string]bool{}
+	for _, svc := range s.Services {
+		for _, r := range referencesOf(s, svc) {
+			names[r.To] = true
+		}
+	}
+	return names
 }
 
 func referencesOf(stack *api.StackSpec, svc *api.ServiceSpec) (all []Reference) {
 	add := func(r Reference) {
 		r.Service = svc.Name
-		if IsInOtherStack(r.To) && !slices.ContainsFunc(all, r.isSameUse) {
+		if !slices.ContainsFunc(all, r.isSameUse) {
 			all = append(all, r)
 		}
 	}
 	addAddressesIn := func(text, origin string) {
 		for _, u := range api.Urls(text) {
 			add(Reference{To: u.Service, Port: uint32(u.Port), Origin: origin})
+		}
+	}
+	addAddressesInEnv := func(env map[string]string) {
+		for _, name := range slices.Sorted(maps.Keys(env)) {
+			addAddressesIn(env[name], svc.Origin)
 		}
 	}
 	for _, d := range svc.DependsOn {
@@ -56,9 +72,9 @@ func referencesOf(stack *api.StackSpec, svc *api.ServiceSpec) (all []Reference) 
 			add(Reference{To: auth.Service, Port: auth.Port, Auth: true, Origin: cmp.Or(r.Origin, svc.Origin)})
 		}
 	}
-	env := svc.GetTask().GetEnv()
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		addAddressesIn(env[name], svc.Origin)
+	addAddressesInEnv(svc.GetTask().GetEnv())
+	for _, sidecar := range svc.GetTask().GetSidecars() {
+		addAddressesInEnv(sidecar.Task.GetEnv())
 	}
 	for _, ref := range svc.GetTask().GetConfigs() {
 		if c := Find(stack.Configs, ref.Name); c != nil {

@@ -157,7 +157,7 @@ func (w *writer) removeBackupTarget(name string) error {
 	return nil
 }
 
-// checkTargetUndeclared returns a refusal if a stack backs up a volume to a target.
+// checkTargetUndeclared returns a refusal if a playbook names a target for the backups of a volume.
 func (w *writer) checkTargetUndeclared(name string) error {
 	for _, stack := range w.Stacks() {
 		if stack.Removed {
@@ -167,7 +167,7 @@ func (w *writer) checkTargetUndeclared(name string) error {
 		inForce := w.ReleaseInForce(stack.Name)
 		stable := w.Release(stack.Name, stack.StableRelease)
 		for _, volume := range slices.Concat(inForce.GetSpec().GetVolumes(), stable.GetSpec().GetVolumes()) {
-			if volume.GetBackup().GetTarget() == name {
+			if volume.GetBackup().GetTarget() == name && !volume.Backup.Automatic {
 				return refuse(InUse, "volume %q is backed up to %q: change its playbook first",
 					api.VolumeID(stack.Name, volume.Name), name)
 			}

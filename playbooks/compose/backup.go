@@ -8,8 +8,8 @@ import (
 	"orch/internal/spelling"
 )
 
-// backupKey is the name of a backup target, or a mapping with the arguments of backup(). It may be set for a volume, or
-// for a mount that names none (backup_mount.go).
+// backupKey is false, the name of a backup target, or a mapping with the arguments of backup(). It may be set for a
+// volume, or for a mount that names none (backup_mount.go).
 const backupKey = "x-orch-backup"
 
 // backupKeys are the keys of that mapping. A job for `verify` needs a playbook.
@@ -60,8 +60,10 @@ func (im *importer) backup(root []string, definition any) node {
 	switch {
 	case !has:
 		return nil
+	case v == false:
+		return word("False")
 	case given["target"] == nil:
-		im.problem(at, "%s must be the name of a backup target, or a mapping with the key target", shown(at))
+		im.problem(at, "%s must be false, the name of a backup target, or a mapping with the key target", shown(at))
 		return nil
 	case hasDump != hasRestore, hasDump && given["consistency"] != nil:
 		im.problem(at, "%s: dump and restore belong together, and take the place of consistency", shown(at))

@@ -86,9 +86,9 @@ func (im *importer) hostFolderAdvice(m mounted, volume string) string {
 	stack := StackName(im.project.Name)
 	return fmt.Sprintf("orch only backs up volumes, and %[1]s is a folder of the node. To move its data: mount "+
 		"`%[2]s:%[3]s` instead, and define `%[2]s: {%[4]s: TARGET}` under volumes at the top of the file; stop "+
-		"whatever uses the folder, as with `orch stack stop %[5]s`; deploy with `--no-start --yes`; then run `(set -o "+
-		"pipefail; tar -C %[6]s -c . | orch volume import %[5]s/%[2]s --node NODE --yes) && orch stack start %[5]s` "+
-		"in bash, with tar as root on the folder's machine. NODE is the node that is to keep the data and run the "+
-		"service; `orch node ls` lists them",
+		"whatever uses the folder, as with `orch stack stop %[5]s`; deploy with `--no-start --accept empty-data`; "+
+		"then run `(set -o pipefail; tar -C %[6]s -c . | orch volume import %[5]s/%[2]s --node NODE --yes) && "+
+		"orch stack start %[5]s` in bash, with tar as root on the folder's machine. NODE is the node that is to keep "+
+		"the data and run the service; `orch node ls` lists them",
 		m.value, volume, m.place.target, backupKey, stack, shellwords.Quote(m.value))
 }

@@ -184,6 +184,7 @@ func (im *importer) readModel(v any, path []string) any {
 		im.checkBackupKey(path, v)
 		im.checkPrivateKey(path, v)
 		im.checkRefreshKey(path, v)
+		im.checkClusterKey(path, v)
 		out := make(map[string]any, len(v))
 		for _, k := range im.keysInOrder(path, v) {
 			if !isExtension(path, k) {

@@ -17,12 +17,6 @@ func (l *legacy) setDefaultRestart(s *service) {
 	l.importer.setDefaultRestart(s)
 }
 
-func (l *legacy) setStopFirst(s *service) {
-	if !l.isStackReleased() {
-		l.importer.setStopFirst(s)
-	}
-}
-
 func (l *legacy) readServiceKey(s *service, key string, at []string, v any) {
 	wasIgnored := key == "cpu_quota" || key == "volumes_from"
 	if wasIgnored && l.keepsEarly(s, at, key+" is left out") {

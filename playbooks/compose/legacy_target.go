@@ -128,6 +128,18 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 	}
 	for _, svc := range s.Services {
 		spec.SetImageVolumes(s, svc, nil)
+		// New defaults for these are no change to the file.
+		svc.AtMostOne = false
+		for _, policy := range []*api.RolloutPolicy{svc.Update, svc.Rollback} {
+			if policy != nil {
+				policy.Order, policy.OverlapIfUnwritten = "", false
+			}
+		}
+	}
+	for _, vol := range s.Volumes {
+		if vol.Backup.GetAutomatic() {
+			vol.Backup = nil
+		}
 	}
 	programs := spec.Programs(evaluated).Services
 	for _, svc := range spec.Programs(s).Services {

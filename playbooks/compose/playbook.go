@@ -97,7 +97,7 @@ func (im *importer) finalStatements() []statement {
 	if im.options.TTL != "" {
 		c.with("ttl", text(im.options.TTL))
 	}
-	c.with("labels", im.steps.stackLabels())
+	c.with("cluster", im.cluster()).with("labels", im.steps.stackLabels())
 	return []statement{{value: c, gap: true, at: at}}
 }
 

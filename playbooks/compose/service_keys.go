@@ -83,10 +83,9 @@ func (im *importer) completeService(s *service) {
 	im.readEnvironment(s)
 	s.recordPlaces(im.place(below(s.path, "environment")))
 
-	// The labels come first: they replace the argument `labels`, and add the routes that the update order depends on.
+	// The labels come first: they replace the argument `labels`.
 	im.readLabels(s)
 	im.steps.markTranslation(s)
-	im.chooseUpdateOrder(s)
 	s.recordPlaces(im.place(below(s.path, "labels")))
 	isRefused := s.keys["provider"] != nil // supportedKeys has reported that
 	if s.args["image"] == nil && s.keys["build"] == nil && !isRefused {

@@ -21,7 +21,6 @@ type steps interface {
 	// The settings of a service.
 	readServiceKey(s *service, key string, at []string, v any)
 	setDefaultRestart(s *service)
-	setStopFirst(s *service)
 	markTranslation(s *service)
 	sidecarCondition(s *service) node
 	setHealthcheck(s *service, command list, options []part)

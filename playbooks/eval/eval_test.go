@@ -239,7 +239,8 @@ stack("s", labels = {"all": "%d %s %s %s %s %s %s" % (n, names, on, must, none, 
 func TestValues(t *testing.T) {
 	r, err := evalText(t, `
 pw = secret("pw", generate = 32)
-db = service("db", image = "db:1", secrets = [pw], env = {"PW_FILE": pw.path, "N": 3, "B": True, "GONE": None})
+db = service("db", image = "db:1", ports = [1], secrets = [pw],
+    env = {"PW_FILE": pw.path, "N": 3, "B": True, "GONE": None})
 big = db.with_(name = "big", replicas = 5, secrets = None)
 web = service("web", command = ["web"], ports = [port(80, publish = 8080)])
 lone = volume("lone")
@@ -269,7 +270,7 @@ stack("s", services = [db, big, web], jobs = [job("j", image = "j")])
 		t.Errorf("the spec is %v", r.Spec)
 	}
 	if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0].Message, `volume "lone" is not part of the stack`) ||
-		r.Warnings[0].Line != 6 {
+		r.Warnings[0].Line != 7 {
 		t.Errorf("warnings: %v", r.Warnings)
 	}
 }

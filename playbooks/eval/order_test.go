@@ -24,7 +24,7 @@ func TestOrderOfExclusiveTasks(t *testing.T) {
 		`mounts = [mount("data", "/data")], update = rollout(order="start-first")`: "start-first: it writes to volume",
 		`devices = ["/dev/sda"], rollback = rollout(order="start-first")`:          "stop-first: it uses device",
 	} {
-		r, err := evalText(t, "stack('s', services = [service('db', image = 'db:1', "+args+")])", nil)
+		r, err := evalText(t, "stack('s', services = [service('db', image = 'db:1', ports = [1], "+args+")])", nil)
 		if err != nil {
 			t.Errorf("%s: %v", args, err)
 			continue

@@ -14,14 +14,14 @@ func TestWarningsAboutRefreshes(t *testing.T) {
 def saved(): return mount(volume("data", backup = backup("offsite")), "/data")
 `
 	for services, want := range map[string]string{
-		`app("a"), app("b", "04:00-06:00")`:                  "",
-		`app("a"), app("b", None, image = "app:2")`:          "",
-		`app("a", mounts = [saved()])`:                       "",
-		`app("a"), app("b", None)`:                           `because "b" runs app:1 too`,
-		`app("a"), app("b", "05:00-06:00")`:                  "their hours don't overlap",
-		`app("a", mounts = [mount("files", "/files")])`:      `its volume "files" has no backup`,
-		`app("a", mounts = [bind("/srv/a", "/files")])`:      "can't back up its host folder /srv/a",
-		`app("a", image = "app:stable", mounts = [saved()])`: "names no version",
+		`app("a"), app("b", "04:00-06:00")`:                                     "",
+		`app("a"), app("b", None, image = "app:2")`:                             "",
+		`app("a", mounts = [saved()])`:                                          "",
+		`app("a"), app("b", None)`:                                              `because "b" runs app:1 too`,
+		`app("a"), app("b", "05:00-06:00")`:                                     "their hours don't overlap",
+		`app("a", mounts = [mount(volume("files", backup = False), "/files")])`: `its volume "files" has no backup`,
+		`app("a", mounts = [bind("/srv/a", "/files")])`:                         "can't back up its host folder /srv/a",
+		`app("a", image = "app:stable", mounts = [saved()])`:                    "names no version",
 	} {
 		t.Run(services, func(t *testing.T) {
 			files := map[string][]byte{"x.star": []byte(head + `stack("s", services = [` + services + "])\n")}

@@ -10,7 +10,7 @@ load("@orch//mariadb.star", "mariadb")
 PHP = "upload_max_filesize = 64M\npost_max_size = 64M\n"
 
 domain = param("domain", default = "blog.localhost", doc = "hostname of the site")
-target = param("backups", default = "offsite", doc = "from `orch backup target add`; empty for no backups")
+target = param("backups", default = "offsite", doc = "from `orch backup target add`; empty for the daily default")
 hourly = backup(target, every = "1h") if target else None
 
 db = mariadb("db", version = "11.8", user = "wordpress", backup = hourly)

@@ -45,7 +45,8 @@ def mariadb(
     Args:
       name: the name of the service.
       version: the release series, such as "11.8", from "10.6" on. To change it, restore a backup.
-      backup: backup(), or None for no backups. They are dumps of all databases and users.
+      backup: backup() for dumps of all databases and users, or False for no backups. None means
+        the daily backups of its files that every volume has.
       database: the database. None means the user's name.
       user: the user, who has all rights in that database and none elsewhere.
       databases: the names of further databases. Each has a user of its name, and the generated
@@ -143,7 +144,7 @@ def _check_arguments(name, version, backup, password, check_query):
     if len(parts) != 2 or not all([p.isdigit() for p in parts]) or [int(p, 10) for p in parts] < [10, 6]:
         fail('mariadb: version must be a series from "10.6" on, in quotes, such as "11.8", not %r; ' % (version,) +
              'for an exact release, add image = "mariadb:11.8.10"')
-    if backup != None and type(backup) != "backup":
+    if backup not in (None, False) and type(backup) != "backup":
         fail('mariadb: backup must be a value such as backup("offsite"), not %r' % (backup,))
     if backup and (backup.consistency != "pause" or backup.service or backup.max_pause != "30s"):
         fail("mariadb: its backups are always dumps, so leave out consistency, max_pause and service")

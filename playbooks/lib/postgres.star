@@ -94,7 +94,8 @@ def postgres(
       name: the name of the service.
       version: the major version of PostgreSQL, 14 or newer. To change it, restore a backup.
       instances: 1, or 3 for a primary and two standbys, which Patroni and etcd manage.
-      backup: backup(), or None for no backups. They are dumps. Unless it has a job in verify,
+      backup: backup(), or False for no backups. None leaves a single instance to the daily backups
+        of its files that every volume has. With backup(), they are dumps. Unless it has a job in verify,
         a verification checks that the dump loads and has the databases.
       database: the database that is created at the first start. None means the user's name.
       user: the superuser that is created at the first start.
@@ -277,7 +278,7 @@ def _check_arguments(name, version, instances, backup, database, user, password,
              'for an exact release, add image = "postgres:17.12"')
     if type(instances) != "int" or instances not in (1, 3):
         fail("postgres: instances must be 1 or 3, not %r" % (instances,))
-    if backup != None and type(backup) != "backup":
+    if backup not in (None, False) and type(backup) != "backup":
         fail('postgres: backup must be a value such as backup("offsite"), not %r' % (backup,))
     if backup and (backup.consistency != "pause" or backup.service or backup.max_pause != "30s"):
         fail("postgres: its backups are always dumps, so leave out consistency, max_pause and service")

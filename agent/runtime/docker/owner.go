@@ -3,8 +3,13 @@ package docker
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"slices"
+	"strings"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
@@ -14,23 +19,25 @@ import (
 	"orch/engine/api"
 )
 
-// setOwners gives the volumes that a created container mounts to the owners that they are declared with; volumes are
-// their names on this host. Docker itself gives a new volume the owner that the image has at that path, or root.
+// setOwners gives the volumes that a created container mounts to the owners that they are declared with, or else a new
+// one to the task's user; volumes are their names on this host. Docker itself gives a new volume the owner that the
+// image has at that path, or root.
 func (r *Runtime) setOwners(
 	ctx context.Context, t *task.Task, id string, volumes map[string]string, daemon traits,
 ) error {
-	owners := map[string]string{}
-	for _, v := range t.Volumes {
-		owners[v.Name] = v.Owner
-	}
 	for _, m := range t.Spec.Mounts {
 		if m.Type != api.MountVolume || m.ReadOnly {
 			continue
 		}
-		owner := owners[m.Source]
-		if owner == "" && t.IsLibraryData(m) && !daemon.podman { // with Podman, setOwner has no effect
+		var declared *api.VolumeSpec
+		if i := slices.IndexFunc(t.Volumes, func(v *api.VolumeSpec) bool { return v.Name == m.Source }); i >= 0 {
+			declared = t.Volumes[i]
+		}
+		owner := declared.GetOwner()
+		mayGetUser := isPlainVolume(declared) || t.IsLibraryData(m)
+		if owner == "" && mayGetUser && !daemon.podman { // with Podman, setOwner has no effect
 			var err error
-			owner, err = r.ownerOfDatabase(ctx, id, m.Target, t.Spec.User)
+			owner, err = r.defaultOwner(ctx, t, id, m)
 			if err != nil {
 				return fmt.Errorf("cannot check the owner of volume %q: %w", m.Source, r.plain(err))
 			}
@@ -45,27 +52,45 @@ func (r *Runtime) setOwners(
 	return nil
 }
 
-// ownerOfDatabase returns the ids of a database's user if only root can write to its volume, and otherwise "". Docker
-// creates such a volume for an image that lacks the folder, as timescale/timescaledb-ha does.
-func (r *Runtime) ownerOfDatabase(ctx context.Context, id, path, user string) (string, error) {
-	// This is cheaper than the archive below, and settles the matter for the official image of PostgreSQL.
-	stat, err := r.docker().ContainerStatPath(ctx, id, path)
-	if err != nil {
-		return "", err
-	}
-	const modeOfNewVolume = 0o755
-	if stat.Mode.Perm() != modeOfNewVolume {
+// isPlainVolume reports whether a volume is a folder that orch has created on this host. A server of shared storage may
+// refuse another owner.
+func isPlainVolume(v *api.VolumeSpec) bool {
+	return !v.GetExternal() && cmp.Or(v.GetDriver(), "local") == "local" && len(v.GetOptions()) == 0
+}
+
+// defaultOwner returns the ids of a task's user if only root can write to a volume, and that is empty or has the data
+// of a database from the library. Otherwise it returns "".
+func (r *Runtime) defaultOwner(ctx context.Context, t *task.Task, id string, m *api.Mount) (string, error) {
+	user := r.user(t)
+	if name, _, _ := strings.Cut(user, ":"); name == "" || name == "0" || name == "root" {
 		return "", nil
 	}
-	folder, _, err := r.folderEntry(ctx, id, path)
-	if err != nil {
+	isRoots, isEmpty, err := r.inspectFolder(ctx, id, m.Target)
+	if err != nil || !isRoots || (!isEmpty && !t.IsLibraryData(m)) {
 		return "", err
-	}
-	if folder.Uid != 0 {
-		return "", nil
 	}
 	uid, gid, err := r.resolveUser(ctx, id, user)
-	return fmt.Sprintf("%d:%d", uid, gid), err
+	if err != nil {
+		return "", nil // the task may not need to write there, and Docker reports an unknown user itself
+	}
+	return fmt.Sprintf("%d:%d", uid, gid), nil
+}
+
+// inspectFolder reports whether a folder of a container has the owner and mode of a new volume, and if it is empty.
+func (r *Runtime) inspectFolder(ctx context.Context, id, path string) (isRoots, isEmpty bool, err error) {
+	archive, _, err := r.docker().CopyFromContainer(ctx, id, path)
+	if err != nil {
+		return false, false, err
+	}
+	defer archive.Close() // the rest isn't read
+	entries := tar.NewReader(archive)
+	folder, err := entries.Next()
+	if err != nil {
+		return false, false, err
+	}
+	const modeOfNewVolume = 0o755
+	_, err = entries.Next()
+	return folder.Uid == 0 && folder.FileInfo().Mode().Perm() == modeOfNewVolume, errors.Is(err, io.EOF), nil
 }
 
 // setOwner changes the owner of a volume's root folder, unless it is right. The API has one way to change a folder that

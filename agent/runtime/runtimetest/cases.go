@@ -362,6 +362,26 @@ func ownedVolume(s *suite) {
 	s.want("output", out, "stdout: kept\n")
 }
 
+// newVolume writes to a volume without a declared owner as a user other than root. A volume with files keeps its owner.
+func newVolume(s *suite) {
+	s.needRoot()
+	as := func(user, volume string, t *task.Task) *task.Task {
+		t.Volumes = []*api.VolumeSpec{{Name: volume, OnRemove: api.OnRemoveDelete}}
+		t.Spec.Mounts = []*api.Mount{{Type: api.MountVolume, Source: volume, Target: "/suite-new"}}
+		t.Spec.User, t.Spec.Workdir = user, "/"
+		return t
+	}
+	_, out := s.run(as("1234:1235", "new", s.task("write=/suite-new/x", "cat=/suite-new/x")))
+	s.want("output", out, "stdout: kept\n")
+
+	_, out = s.run(as("", "of-root", s.task("write=/suite-new/x", "cat=/suite-new/x")))
+	s.want("output", out, "stdout: kept\n")
+	_, out = s.run(as("1234:1235", "of-root", s.task("stat=/suite-new")))
+	if !strings.HasPrefix(out, "stdout: mode=755 uid=0 ") {
+		s.Errorf("the volume with files has %q", out)
+	}
+}
+
 func users(s *suite) {
 	s.needRoot()
 	t := s.task("who", "cat=/run/secrets/key", "cat=/app.conf")

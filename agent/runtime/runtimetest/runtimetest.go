@@ -79,6 +79,7 @@ func Run(t *testing.T, f Fixture) {
 		{"a folder is mounted as a whole", wholeFolder}, {"a volume starts with files", volumeWithFiles},
 		{"a tmpfs has options", tmpfsOptions},
 		{"a volume has an owner", ownedVolume}, {"files are reloaded", reloads}, {"attach", attaches},
+		{"a new volume is its user's", newVolume},
 		{"files of another user are reloaded", reloadsOfUser}, {"copies", copies},
 		{"user", users}, {"out of memory", memory}, {"wait ends with its context", waits},
 		{"bad command", badCommand}, {"a task and its sidecar share 127.0.0.1", sharedNetwork},

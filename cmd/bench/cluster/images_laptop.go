@@ -30,7 +30,7 @@ const (
 const appPlaybook = `image = param("image", default = "")
 stack(param("stack", default = "app"), services = [service(
     "web", image = build(image = image) if image else build("source"), stop_grace = "1s", drain = "0s",
-    update = rollout(parallelism = 3, monitor = "100ms"),
+    update = rollout(parallelism = 3, order = "start-first", monitor = "100ms"),
     **({"replicas": 1} if param("single", default = False) else {"mode": "global"})
 )])
 `

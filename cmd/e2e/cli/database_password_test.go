@@ -26,7 +26,12 @@ volumes: {data: {}}
 	c.Write(".env", "POSTGRES_PASSWORD=the-first\n")
 	c.Orch("deploy", path)
 	c.Write(".env", "POSTGRES_PASSWORD=the-second\n")
-	e2e.Says(t, c.Orch("deploy", path), "Unless the database already has the new password")
+	for _, args := range [][]string{{"deploy", path}, {"deploy", path, "--yes"}} {
+		out, err := c.Command(args...).CombinedOutput()
+		require.Error(t, err)
+		e2e.Says(t, string(out), "Unless the database already has the new password", "--accept lockout")
+	}
+	c.Orch("deploy", path, "--accept", "lockout")
 
 	c.Write(".env", "POSTGRES_PASSWORD=the-third\n")
 	for _, step := range []struct{ answer, result string }{{"n", "Nothing was changed."}, {"y", "shop: release 3"}} {

@@ -53,8 +53,8 @@ func TestLoginOfCiJobs(t *testing.T) {
 	first, second := job(github.ActionsEnv(nil)...), job(github.ActionsEnv(map[string]any{"run_id": "9002"})...)
 	first(true, "your role is deploy", login...)
 	second(true, "your role is deploy", login...)
-	first(true, "", "run", "-d", c.Write("shop.star", `stack("shop")`))
-	second(false, "may only change the stacks shop", "run", "-d", c.Write("bank.star", `stack("bank")`))
+	first(true, "", "deploy", c.Write("shop.star", `stack("shop")`))
+	second(false, "may only change the stacks shop", "deploy", c.Write("bank.star", `stack("bank")`))
 	run := "repository acme/shop, commit " + testprovider.Commit + ", run 9001 attempt 1"
 	e2e.Says(t, c.Orch("audit"), "log in (deploy shop), from 127.0.0.1, "+run,
 		"stack shop: run (release 1), from 127.0.0.1, "+run)

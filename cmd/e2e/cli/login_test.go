@@ -76,11 +76,11 @@ func TestLogin(t *testing.T) {
 	if got := login("dev", dev, file); !strings.Contains(got, "your role is deploy") {
 		t.Fatalf("the developer: %s", got)
 	}
-	if out, err := as("dev", "run", "-d", c.Write("a.star", `stack("shop-eu")`)).CombinedOutput(); err != nil {
+	if out, err := as("dev", "deploy", c.Write("a.star", `stack("shop-eu")`)).CombinedOutput(); err != nil {
 		t.Errorf("the developer's stack: %v, %s", err, out)
 	}
 	e2e.Says(t, c.Orch("audit"), "stack shop-eu: run (release 1), from 127.0.0.1")
-	out, err := as("dev", "run", "-d", c.Write("b.star", `stack("bank")`)).CombinedOutput()
+	out, err := as("dev", "deploy", c.Write("b.star", `stack("bank")`)).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), `"dev@example.com" may only change the stacks shop-*`) {
 		t.Errorf("another stack: %v, %s", err, out)
 	}

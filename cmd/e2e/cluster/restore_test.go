@@ -20,7 +20,7 @@ func TestRestoreFromATarget(t *testing.T) {
 	f.init("old")
 	e2e.Must(t, os.Mkdir(path("target"), 0o700))
 	f.on("old", "backup", "target", "add", "disk", path("target"), "--save-key", "disk.key")
-	for stack, backup := range map[string]string{"shop": `backup("disk", consistency = "live")`, "cache": "None"} {
+	for stack, backup := range map[string]string{"shop": `backup("disk", consistency = "live")`, "cache": "False"} {
 		e2e.Must(t, os.WriteFile(path("play.star"), []byte(`stack("`+stack+`", services = [service("db",
     command = ["sh", "-c", 'echo start >> "$ORCH_MOUNT_DATA/starts"; exec sleep `+f.word+`'], stop_grace = "0s",
     mounts = [mount(volume("data", backup = `+backup+`), "/tmp/orch-test-`+stack+`")],

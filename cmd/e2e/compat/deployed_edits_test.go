@@ -38,7 +38,7 @@ func TestEditReplacesOnlyItsService(t *testing.T) {
 				}
 			}
 			require.Equal(t, c.replaced, strings.Join(replaced, " "), describeChanges(plan))
-			require.Equal(t, name == "password", len(plan.Changes) == 0)
+			require.Equal(t, name == "password", onlyHasNewDefaults(plan))
 			require.Contains(t, notes, c.note)
 			d.run(t, "run", "-d", "--force") // it fails to wait for the tasks
 			d.settle(t)

@@ -92,6 +92,20 @@ func describeChanges(plan *api.Plan) (text string) {
 	return text
 }
 
+// onlyHasNewDefaults reports whether a plan changes nothing but settings whose defaults have changed since a release.
+// The changelog lists them, and they replace no task.
+func onlyHasNewDefaults(plan *api.Plan) bool {
+	for _, c := range plan.Changes {
+		isOther := func(f *api.FieldChange) bool { return !newDefaults.MatchString(f.Path) }
+		if c.Effect != api.EffectInPlace || slices.ContainsFunc(c.Fields, isOther) {
+			return false
+		}
+	}
+	return true
+}
+
+var newDefaults = regexp.MustCompile(`^((update|rollback)\.order|at_most_one)$`)
+
 func deployedReleases(t *testing.T) (all []string) {
 	archives, err := filepath.Glob("testdata/deployed/*.tar.zst")
 	require.NoError(t, err)
@@ -133,7 +147,7 @@ func TestUnchangedFilesPlanNoChange(t *testing.T) {
 				if slices.Contains(correctedRoutes, name) {
 					require.Contains(t, describeChanges(plan), "  routes[")
 					require.NotContains(t, describeChanges(plan), "  task.")
-				} else if len(plan.Changes) > 0 {
+				} else if !onlyHasNewDefaults(plan) {
 					t.Errorf("the plan has changes:\n%s", describeChanges(plan))
 				}
 			})

@@ -125,10 +125,12 @@ func TestDatabasesKeepTheirScripts(t *testing.T) {
 		}
 		deploy(released, "")
 		if !slices.ContainsFunc(current.Bundle.Files, func(f *api.BundleFile) bool {
-			return !slices.ContainsFunc(released.Files, func(r *api.BundleFile) bool { return proto.Equal(f, r) })
+			isScript := !strings.HasSuffix(f.Path, ".star")
+			isReleased := slices.ContainsFunc(released.Files, func(r *api.BundleFile) bool { return proto.Equal(f, r) })
+			return isScript && !isReleased
 		}) {
 			replaced, waiting := deploy(current.Bundle, "")
-			require.Empty(t, replaced+waiting, "the library hasn't changed since %s", archive)
+			require.Empty(t, replaced+waiting, "the scripts haven't changed since %s", archive)
 			continue
 		}
 		for _, step := range []struct {

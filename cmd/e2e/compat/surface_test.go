@@ -44,10 +44,26 @@ var parts = map[string]func(*testing.T, subject, surface){
 
 const onlyWide = "only in 5521930; 0.1.0 has it with -o wide"
 
+const namedRisks = "accept and risks replace it, as the changelog says"
+
 // lost has the lines that can't be kept, with the reasons.
 var lost = map[string]string{
 	"secret(mode) defaults to 0o400":     "only in 5521930; the services that it deployed keep that mode",
 	"rollout(parallelism) defaults to 1": "batches grow by default; the changelog says how to keep the old ones",
+
+	"service(at_most_one) defaults to False": "it is on for shared storage; the changelog says how to turn it off",
+	"job(at_most_one) defaults to False":     "None means the same for a job",
+
+	"orch.v1.ApplyRequest.guard_checkout = 20 bool":       namedRisks,
+	"orch.v1.ApplyRequest.guard_data = 15 bool":           namedRisks,
+	"orch.v1.ApplyRequest.guard_passwords = 21 bool":      namedRisks,
+	"orch.v1.ApplyResponse.lockouts = 20 repeated string": namedRisks,
+	"orch.v1.ApplyResponse.replacement = 19 string":       namedRisks,
+	"api.ApplyRequest.GuardCheckout bool":                 namedRisks,
+	"api.ApplyRequest.GuardData bool":                     namedRisks,
+	"api.ApplyRequest.GuardPasswords bool":                namedRisks,
+	"api.ApplyResponse.Lockouts []string":                 namedRisks,
+	"api.ApplyResponse.Replacement string":                namedRisks,
 
 	"no cluster: orch down --yes: exits with 1":                      "only in 5521930; 0.1.0 exits with 0",
 	"running: orch volume ls -o wide: column 4 of VOLUME is RUNTIME": "only in 5521930; 0.1.0 has SIZE there",

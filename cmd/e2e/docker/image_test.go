@@ -38,7 +38,7 @@ func TestHealthCheckOfTheImage(t *testing.T) {
 	path := c.Write("shop.star", `
 image, checked = param("image"), param("checked", default = True)
 stack("shop", services = [service("web", image = image, pull = "never", entrypoint = ["/prog"], command = ["wait"],
-    health = None if checked else health.none(), update = rollout(monitor = "0s"))])`)
+    ports = [80], health = None if checked else health.none(), update = rollout(monitor = "0s"))])`)
 	c.Start()
 	c.Orch("run", path, "--set", "image="+good)
 	if out := c.Orch("service", "inspect", "shop/web"); !strings.Contains(out, `"image_health"`) {

@@ -182,7 +182,7 @@ func TestBootstrapThreeHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The task runs until the end of the test.
-	o.run(0, "run", o.file("play.star", `
+	o.run(0, "deploy", o.file("play.star", `
 stack("naps", services = [service("nap", runtime = "process", command = ["tail", "-f", "/dev/null"], replicas = 3,
     update = rollout(monitor = "0s"))])
 `))

@@ -89,7 +89,8 @@ func (d smallDisk) release(n, size int, isPulled bool) []string {
 		image = fmt.Sprintf(`"%s/app:%d"`, d.registry, n)
 	}
 	d.write("app.star", fmt.Appendf(nil, `stack("app", services = [service("web", image = %s, drain = "0s",
-    env = {"GREETING": "hello from %d"}, stop_grace = "1s", update = rollout(monitor = "0s"))])`, image, n))
+    env = {"GREETING": "hello from %d"}, stop_grace = "1s",
+    update = rollout(order = "start-first", monitor = "0s"))])`, image, n))
 	return []string{"deploy", "app.star", "--yes", "--timeout", "60s"}
 }
 

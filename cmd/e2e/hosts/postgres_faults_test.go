@@ -76,7 +76,7 @@ func TestPostgresSingleFaults(t *testing.T) {
 	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
 	p.addImages(otherImages)
-	const arguments = `image = "other:17", settings = {"max_connections": 30}, `
+	const arguments = `image = "other:17", settings = {"max_connections": 30}, backup = False, `
 	p.orch("deploy", p.playbook(arguments+`database = "app"`))
 	p.repairsCollations()
 

@@ -123,10 +123,11 @@ func (p preset) hiddenDump() {
 	p.prints("failing .*"+why, "backup", "ls", p.stack)
 
 	// The volume is beside the data, not above it.
-	p.deploy("--set", "path=/srv")
+	p.deploy("--set", "path=/srv", "--accept", "empty-data")
 	p.refuses("has written nothing", "volume", "restore", p.data, "-y")
 
-	p.deploy("--set", "path=/var/lib/postgresql/data", "--set", "folder=/var/lib/postgresql/data/pg") // as advised
+	p.deploy("--set", "path=/var/lib/postgresql/data", "--set", "folder=/var/lib/postgresql/data/pg", // as advised
+		"--accept", "empty-data")
 	p.orch("volume", "restore", p.data, "--backup", id, "-y")
 	require.Equal(p, "3", p.sql("SELECT sum(id) FROM orders"))
 	p.prints(" ok ", "backup", "ls", p.stack)

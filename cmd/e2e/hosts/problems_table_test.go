@@ -174,7 +174,7 @@ var faults = []fault{
 		code:    "role_vacant", cause: `no task has the role "primary"`, first: raised,
 	},
 	{
-		name: "volume-deleted", service: `mounts = [mount("data", "/data")]`,
+		name: "volume-deleted", service: `mounts = [mount(volume("data", backup = False), "/data")]`,
 		inject: func(f *trial) { // Docker only deletes a volume that no container has
 			f.orch("stack", "stop", f.name)
 			f.Eventually("the volume is deleted", func() bool {
@@ -205,7 +205,7 @@ var faults = []fault{
 			f.orch("backup", "run", f.name+"/data")
 		},
 		remove: func(f *trial) { // a leader that crashes while it backs up its state leaves a lock for 30 minutes
-			f.deploy(`mounts = [mount(volume("data"), "/data")]`)
+			f.deploy(`mounts = [mount(volume("data", backup = False), "/data")]`)
 			f.orch("backup", "target", "rm", "disk", "--yes")
 		},
 		code: "backup_unhealthy", cause: "not a directory", first: "backup.failed",
@@ -222,7 +222,8 @@ var faults = []fault{
 		inject: behaves("maintenance"), heal: behaves(""),
 	},
 	{
-		name: "planned-reboot", round: ofLeader, on: firstLeader, service: `mounts = [mount("data", "/data")]`,
+		name: "planned-reboot", round: ofLeader, on: firstLeader,
+		service: `mounts = [mount(volume("data", backup = False), "/data")]`,
 		inject: func(f *trial) {
 			if lead, _ := f.Leader(); lead != f.host {
 				f.Errorf("%s leads, so a reboot of %s doesn't change the leader", lead.Name, f.host.Name)

@@ -74,7 +74,7 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 	o.run(0, "bootstrap", "-F", o.ssh, prod)
 	o.run(0, "backup", "target", "add", "disk", target)
 	o.run(0, "webhook", "add", "ops", "http://127.0.0.1:1/", "--on", "job.failed") // on the test host itself
-	o.run(0, "run", o.file("shop.star", ledgerPlaybook))
+	o.run(0, "deploy", o.file("shop.star", ledgerPlaybook))
 	save("1000")
 	e2e.Says(t, o.run(1, "bootstrap", "-F", o.ssh, prod, "--restore", "disk", "--key", "disk.recovery-key",
 		"--rehearse"), "needs spare hosts")
@@ -163,7 +163,7 @@ func TestNoRestoreFindsTheVolumesOfARehearsal(t *testing.T) {
 	o.run(0, "cluster", "backup", state)
 	bootstrap(0, "--reset")
 	bootstrap(0, "--restore", state, "--rehearse")
-	o.run(0, "run", o.file("shop.star", `stack("shop", services = [service("db", image = "`+e2e.Image+`",
+	o.run(0, "deploy", o.file("shop.star", `stack("shop", services = [service("db", image = "`+e2e.Image+`",
     mounts = [mount("data", "/data")], update = rollout(monitor = "0s"))])`))
 
 	const refusal = "the volumes of a rehearsal"

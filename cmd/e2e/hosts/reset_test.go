@@ -29,7 +29,7 @@ func TestBootstrapResetAndItsData(t *testing.T) {
 	o.env = []string{"DOCKER_HOST=unix://" + h.Docker}
 	e2e.Must(t, os.Mkdir(o.dir+"/db", 0o700))
 	o.file("db/Dockerfile", "FROM "+e2e.Image+"\nENV TAG=db\n")
-	o.run(0, "run", o.file("shop.star", `stack("shop", services = [service("db", image = build("db"),
+	o.run(0, "deploy", o.file("shop.star", `stack("shop", services = [service("db", image = build("db"),
     mounts = [mount("data", "/data")], update = rollout(monitor = "0s"))])`))
 	// For a moment, the agent also has an anonymous volume, in which it reads the image's files.
 	own := strings.TrimSpace(docker("volume", "ls", "-q", "--filter", "label=orch.cluster"))

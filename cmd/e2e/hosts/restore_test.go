@@ -162,7 +162,7 @@ func TestRestoresOverSSH(t *testing.T) {
 	o.run(0, "node", "label", "n2", "rack=r7")
 	o.run(0, "node", "pause", "n2")
 	o.run(0, "backup", "target", "add", "disk", target, "--save-key", "disk.key")
-	o.run(0, "run", o.file("notes.star", notesPlaybook))
+	o.run(0, "deploy", o.file("notes.star", notesPlaybook))
 	o.run(0, "backup", "run", "notes/data")
 	file := filepath.Join(set.Dir, "state.orch")
 	o.run(0, "cluster", "backup", file)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTheVolumeOfADeadNodeMentionsItsRecovery(t *testing.T) {
-	for features, isRecoverable := range map[string]bool{"db backup": true, "db": false} {
+	for features, isRecoverable := range map[string]bool{"db backup": true, "db daily": true, "db": false} {
 		c := play(t, func(c *cluster) {
 			c.succeed("deploy shop "+features, "wait 30m")
 			c.succeed("down " + c.nodeOf("shop/db.1"))

@@ -142,7 +142,8 @@ var stacks = []string{"shop", "team-app", "team-pr"}
 // features has a pattern for each feature of testdata/app.star.
 var features = []string{
 	"{volume=store|volume=store renamed|volume=store-N renamed||||||}",
-	"{db|db|db|}", "{sleeps|}", "{db-sleeps|}", "{backup|}", "{canary|||}", "{migrate|||}", "{snapshot|||}",
+	"{db|db|db|}", "{sleeps|}", "{db-sleeps|}", "{backup|backup|daily|}",
+	"{canary|||}", "{migrate|||}", "{snapshot|||}",
 	"{report|||}", "{upgrade|||}", "{pauses|||||}", "{large|||}", "{ssd|||||}", "{bind||||}", "{key||}",
 	"{registry|||||||}", "{port=8001||}", "{host=www||}", "{take-over=STACK|||||||||}", "{--force|||||||}",
 	"{near|||||}", "{global|||||}", "{needs-shop|||||}", "{--no-start|||||||||||}",

@@ -47,7 +47,7 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			slots + " renamed snapshot upgrade tag=2", "wait 30m", "orch stack rollback shop 1 --data", has,
 		},
 		"several copies": {
-			"orch service scale shop/db=2", slots + " renamed => a copy on each node", command, same,
+			old + " per-node", "orch service scale shop/db=2", slots + " renamed => a copy on each node", command, same,
 			`orch volume ls => shop/store .*\nshop/store `,
 		},
 		"deployed by mistake": {

@@ -12,7 +12,7 @@ func TestScalingShowsTheRolloutOfAPinnedService(t *testing.T) {
 		c.expect("orch secret create key - --replace")
 		c.expect("deploy shop db sleeps key")
 		c.expect("orch secret create shop/key -")
-		c.expect("orch service scale shop/db=2 shop/web=2 => ~ service web")
+		c.expect("orch service scale shop/db=1 shop/web=2 => ~ service web")
 	})
 	require.NoError(t, c.fault, strings.Join(c.story, "\n"))
 }

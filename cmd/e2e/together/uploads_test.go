@@ -46,7 +46,8 @@ func TestACanaryUsesAnExistingCopy(t *testing.T) {
 
 func TestAnUnusedCopyDoesNotBlockADrain(t *testing.T) {
 	c := play(t, func(c *cluster) {
-		c.succeed("deploy shop uploads", "orch service scale shop/web=3", "wait 2m", "orch service scale shop/web=2")
+		c.succeed("deploy shop uploads copies=per_node", "orch service scale shop/web=3", "wait 2m")
+		c.succeed("orch service scale shop/web=2")
 		node := c.nodeOf("shop/web.3")
 		assert.Regexp(t, `(?m)^shop/uploads +`+node+` .* unused `, c.succeed("orch volume ls"))
 		assert.Regexp(t, `"condition":\s+"ok",[^{}]*"unused":\s+true`, c.succeed("orch volume ls -o json"))
@@ -67,8 +68,8 @@ func TestAnUnusedCopyDoesNotBlockADrain(t *testing.T) {
 func TestAServiceWithoutTasksStillUsesItsCopies(t *testing.T) {
 	for name, lines := range map[string][]string{
 		"asleep":      {"deploy shop db db-sleeps sleeps", "wait 7h"},
-		"stopped":     {"deploy shop uploads", "orch stack stop shop"},
-		"scaled to 0": {"deploy shop uploads", "orch service scale shop/web=0"},
+		"stopped":     {"deploy shop uploads copies=per_node", "orch stack stop shop"},
+		"scaled to 0": {"deploy shop uploads copies=per_node", "orch service scale shop/web=0"},
 		"scheduled":   {"deploy shop db report", "orch service rm shop/web", "orch service rm shop/db"},
 	} {
 		c := play(t, func(c *cluster) {

@@ -140,7 +140,7 @@ func (l *lab) privateImage(t *testing.T) {
 	l.v1.run(t, `tar -C /root/image -c . | docker import -c 'ENTRYPOINT ["/testserver"]' - v1:5000/private/app:1
 		docker push v1:5000/private/app:1; docker rmi v1:5000/private/app:1`)
 	l.write(t, "app.star", playbook)
-	l.orch(t, "run -d app.star")
+	l.orch(t, "deploy app.star")
 }
 
 // serves waits until the client on v1 reaches the task on v2 by its name, and that has a tag.
@@ -166,7 +166,7 @@ func (l *lab) process(t *testing.T) {
     constraints = ["node.hostname == v2"],
     command = ["sh", "-c", 'echo "pid=$$ HOME=$HOME score=$(cat /proc/$$/oom_score_adj)"; exec sleep 9999'],
     resources = resources(memory_limit = "64Mi"), update = rollout(monitor = "1s"))])`)
-	l.orch(t, "run -d p.star")
+	l.orch(t, "deploy p.star")
 	until(t, "HOME=/root score=0", func() (string, error) { return l.tryOrch(t, "logs p") }) // it may not have printed
 	log := l.orch(t, "logs p")
 	pid := regexp.MustCompile(`pid=(\d+)`).FindStringSubmatch(log)
@@ -192,7 +192,7 @@ func (l *lab) reboot(t *testing.T) {
 }
 
 func (l *lab) powerCut(t *testing.T) {
-	l.orch(t, "run -d app.star --set tag=2")
+	l.orch(t, "deploy app.star --set tag=2")
 	for _, g := range l.guests() {
 		g.cutPower()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"orch/engine/api"
@@ -101,11 +102,7 @@ func resetPlan(s *HostState, o *Options) []Op {
 	}
 	isInstalled := f.Binary != "" || f.Unit != "" || f.Supervisor != ""
 	if isInstalled || f.Data || f.Lock != "" {
-		data := o.DataDir
-		if o.DataDir != defaultDataDir {
-			data = "orch's files in " + o.DataDir
-		}
-		text := fmt.Sprintf("remove the service, %s and %s", o.binary(), data)
+		text := fmt.Sprintf("remove the service, %s and orch's files in %s", o.binary(), o.DataDir)
 		ops = append(ops, Op{OpRemove, text})
 	}
 	if o.DeleteData {
@@ -196,15 +193,26 @@ func (h *hostRun) uninstall(ctx context.Context) error {
 	return nil
 }
 
+// keptVolumes is the folder in the data folder to which a reset moves the volumes of process tasks.
+const keptVolumes = "orch-kept-volumes"
+
 // deleteOwnFiles deletes orch's files in the data folder, and the folder unless it has others, which it warns about.
 func (h *hostRun) deleteOwnFiles(ctx context.Context) error {
-	out, err := h.shell.Output(ctx, dataScript, nil, h.DataDir, defaultDataDir)
+	out, err := h.shell.Output(ctx, dataScript, nil, h.DataDir, defaultDataDir, strconv.FormatBool(h.DeleteData))
 	if err != nil || out == "" {
 		return err
 	}
-	const shown = 10
 	others := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
-	h.warn(OpRemove, "%s stays, because it has files that may not be orch's: %s", h.DataDir, prose.First(shown, others))
+	if i := slices.Index(others, keptVolumes); i >= 0 {
+		others = slices.Delete(others, i, i+1)
+		h.warn(OpRemove, "the volumes of process tasks stay in %s/%s; `--reset --delete-data` deletes them",
+			h.DataDir, keptVolumes)
+	}
+	if len(others) > 0 {
+		const shown = 10
+		h.warn(OpRemove, "%s stays, because it has files that may not be orch's: %s",
+			h.DataDir, prose.First(shown, others))
+	}
 	return nil
 }
 

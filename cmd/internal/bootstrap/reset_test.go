@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ func folderWith(t *testing.T, files []string) string {
 
 // resetFolder deletes orch's files in a folder, and returns the warnings.
 func resetFolder(t *testing.T, dir string) (warnings string) {
-	o := &Options{DataDir: dir, Report: func(e Event) { warnings += e.Text }}
+	o := &Options{DataDir: dir, DeleteData: true, Report: func(e Event) { warnings += e.Text }}
 	h := &hostRun{run: &run{Options: o}, HostState: onThisMachine(&Host{})}
 	require.NoError(t, h.deleteOwnFiles(t.Context()))
 	return warnings
@@ -54,7 +55,7 @@ func resetFolder(t *testing.T, dir string) (warnings string) {
 func TestResetDeletesAFolderThatOnlyOrchUses(t *testing.T) {
 	for _, s := range shells(t) {
 		dir := folderWith(t, ownFiles(t))
-		out, err := exec.Command(s[0], append(s[1:], "-c", dataScript, "orch", dir)...).CombinedOutput()
+		out, err := exec.Command(s[0], append(s[1:], "-c", dataScript, "orch", dir, "", "true")...).CombinedOutput()
 		require.NoError(t, err, s)
 		require.Empty(t, string(out), s)
 		require.NoDirExists(t, dir, s)
@@ -107,4 +108,30 @@ func TestResetFollowsNoLinkOutOfTheFolder(t *testing.T) {
 	require.NoError(t, os.Symlink(outside, dir+"/layers"))
 	resetFolder(t, dir)
 	require.FileExists(t, outside+"/cache/file")
+}
+
+func TestResetKeepsTheVolumesOfProcessesUntilItIsToDeleteData(t *testing.T) {
+	volumes := []string{"process/volumes/shop/data/rows", "process/generations/1/shop/files/photo"}
+	for _, isDefault := range []bool{true, false} {
+		dir := folderWith(t, slices.Concat([]string{"node-id", "keys.json"}, volumes))
+		defaultDir := ""
+		if isDefault {
+			defaultDir = dir
+		}
+		reset := func(deletesData string) string {
+			out, err := exec.Command("sh", "-c", dataScript, "orch", dir, defaultDir, deletesData).CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			return string(out)
+		}
+		for range 2 {
+			require.Equal(t, keptVolumes+"\n", reset("false"))
+			for _, file := range volumes {
+				found, err := filepath.Glob(filepath.Join(dir, keptVolumes, "*", strings.TrimPrefix(file, "process/")))
+				require.NoError(t, err)
+				require.Len(t, found, 1)
+			}
+		}
+		require.Empty(t, reset("true"))
+		require.NoDirExists(t, dir)
+	}
 }

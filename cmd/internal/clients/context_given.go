@@ -32,6 +32,12 @@ func TakeContextData() {
 	}
 }
 
+// IsContextNamed reports whether the flag or a variable selects the context, as opposed to the saved default.
+func IsContextNamed() bool {
+	name, _ := selectedContext() // after an error, the command connects to no cluster
+	return name != ""
+}
+
 // selectedContext returns the context that the flag or a variable selects, or "" if none does.
 func selectedContext() (string, error) {
 	name, from := contextFlag, "--context"

@@ -29,7 +29,7 @@ func PrintSpec(to io.Writer, spec *api.StackSpec) error {
 	rest := &api.StackSpec{
 		Name: spec.Name, Networks: spec.Networks, Volumes: spec.Volumes, Secrets: spec.Secrets, Configs: spec.Configs,
 		OnFailure: spec.OnFailure, MaxParallel: spec.MaxParallel, Labels: spec.Labels, Origin: spec.Origin,
-		Notify: spec.Notify, Ttl: spec.Ttl,
+		Notify: spec.Notify, Ttl: spec.Ttl, Cluster: spec.Cluster,
 	}
 	var e specEncoder
 	e.message(rest.ProtoReflect(), 0)

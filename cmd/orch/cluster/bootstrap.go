@@ -88,10 +88,10 @@ cluster writes to no target, orders no certificate, sends no webhook and runs no
 scheduled job, but its services can reach whatever the real ones can. It gets
 its own context, and --reset removes it.
 
---reset removes orch, its tasks and its data folder, which holds the volumes of
-process tasks. It lists the volumes and images that stay in Docker. With
---delete-data, it deletes them too, even after an earlier reset. External and
-adopted volumes, mounted host folders and backups on targets always stay.
+--reset removes orch, its tasks and its files, and lists the volumes and images
+that stay. With --delete-data, it deletes them too, even after an earlier reset.
+External and adopted volumes, mounted host folders and backups on targets always
+stay.
 
 Exit code 0: all hosts are nodes. 1: there is no cluster, with the reason. 2:
 some hosts failed, or the arguments or the inventory are invalid.`,
@@ -112,7 +112,7 @@ some hosts failed, or the arguments or the inventory are invalid.`,
 		"install restic for backups in the same way (default: as --install-docker)")
 	flags.BoolVar(&f.RequireDocker, "require-docker", false, "fail, not just warn, if a host has no Docker")
 	flags.BoolVar(&f.reset, "reset", false, "remove orch, its tasks and its data folder from the hosts")
-	flags.BoolVar(&f.DeleteData, "delete-data", false, "with --reset: also delete its volumes and images in Docker")
+	flags.BoolVar(&f.DeleteData, "delete-data", false, "with --reset: also delete its volumes and images")
 	flags.StringVar(&f.backup.from, "restore", "",
 		"restore a cluster from a `backup`: a target's name or URL, with --key, or a file")
 	f.backup.flags(cmd)

@@ -31,15 +31,14 @@ a rollback, a parameter), orch asks for confirmation; without a terminal, it
 needs --yes. --keep starts from the stack's current parameters and replica
 counts instead. --plan doesn't ask, as ` + "`orch plan`" + ` has warned of this.
 
-orch asks if the stack was deployed from another repository, folder or
---env-file. Without a terminal or with --yes, it only warns, unless the
-repository is another one and none of the stack's services would stay. That
-needs --replace. To deploy a Compose project as a separate stack, use -p.
+orch also asks before it takes one of these risks. Without a terminal, or with
+--yes, the release is refused unless --accept names the risk:
 
-orch also asks if a service would start without the data that it has at a mount,
-for example because its volume has a new name. This applies to --plan, too.
-On a terminal, it asks before it changes a password that a database's image only
-reads on an empty volume. Without one or with --yes, it warns.
+  empty-data     a service would start without the data that it has now
+  lockout        a password changes that a database only reads once
+  other-project  the stack was deployed from another repository or folder
+  other-env      the stack has another --env-file, or its .env is missing
+  second-stack   a clone's folder would give a running project a second stack
 
 If a node already has a volume under orch's name for it, which no cluster owns,
 or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),

@@ -76,7 +76,7 @@ removed.`,
 				return err
 			}
 			source := sourceOf(cmd, path, r)
-			checkout, err := build.Checkout(cmd.Context(), cmd.ErrOrStderr(), path, in.EnvFiles)
+			checkout, err := checkoutOf(cmd, path, in.EnvFiles, r)
 			if err != nil {
 				return err
 			}

@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/verdict"
 	"orch/playbooks/compose"
 	"orch/playbooks/eval"
@@ -38,14 +39,25 @@ type runOptions struct {
 	noWait    bool // only `orch deploy` has this flag
 	message   string
 	prune     []string
+	accept    []string
 	source    *api.Source       // of the playbook
 	checkout  *api.Checkout     // likewise
 	generated *compose.Playbook // from flags instead of a file of the user; nil: none
 }
 
-func runCommand() *cobra.Command { return new(runOptions).command() }
+func runCommand() *cobra.Command {
+	o := &runOptions{}
+	cmd := o.command()
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := o.confirmCluster(cmd); err != nil {
+			return err
+		}
+		return o.run(cmd, o.Path(args))
+	}
+	return cmd
+}
 
-// command returns `orch run`, whose flags set o.
+// command returns the texts and flags of `orch run`, which set o.
 func (o *runOptions) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [PLAYBOOK]",
@@ -57,9 +69,10 @@ stack running until Ctrl-C, then stops all tasks and leaves no container,
 network or process behind (volumes are kept).
 
 With -d, a context, or a cluster that already runs on this machine, it is the
-same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and exit codes.`,
+same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and exit codes.
+It asks before it deploys to the default context, unless --context or the
+environment names that.`,
 		Example: "  orch run web.star\n  orch run web.star --set tag=v2",
-		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, o.Path(args)) },
 	}
 	o.Flags(cmd)
 	o.ComposeFlags(cmd)
@@ -82,6 +95,7 @@ same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and ex
 	cmd.Flags().BoolVar(&o.noStart, "no-start", false,
 		"don't start a new or stopped stack, so that you can restore its volumes first")
 	cli.YesFlag(cmd, &o.yes)
+	cli.AcceptFlag(cmd, &o.accept, draft.RiskNames...)
 	cmd.Flags().StringVar(&o.plan, "plan", "", "deploy exactly the plan in this `file`")
 	return cmd
 }
@@ -154,7 +168,7 @@ func (o *runOptions) buildAndDeploy(
 		// The source is recorded before the builds, which may take long and write files.
 		if o.generated == nil {
 			o.source = sourceOf(cmd, path, r)
-			if o.checkout, err = build.Checkout(cmd.Context(), cmd.ErrOrStderr(), path, o.EnvFiles); err != nil {
+			if o.checkout, err = checkoutOf(cmd, path, o.EnvFiles, r); err != nil {
 				return err
 			}
 		}
@@ -321,20 +335,17 @@ func (o *runOptions) applyConfirmed(
 	cmd *cobra.Command, client clients.Cluster, request *api.ApplyRequest,
 ) (*api.ApplyResponse, error) {
 	ctx := cmd.Context()
-	request.Confirm = !o.yes && o.plan == "" // the operator has seen the changes of a saved plan
-	request.GuardData = !o.yes
-	request.GuardCheckout = !o.yes && cli.Terminal(cmd) != nil // a script gets a warning or a refusal instead
-	request.GuardPasswords = request.GuardCheckout
+	request.Confirm = !o.yes
+	request.Accept = o.accept
 	applied, err := apply(ctx, client, request)
 	if err == nil && applied.Unconfirmed {
 		if err := o.confirm(cmd, applied); err != nil {
 			return nil, err
 		}
 		request.Confirm = false
-		request.GuardData = false
-		request.GuardCheckout = false
-		request.GuardPasswords = false
-		request.Replace = request.Replace || applied.Replacement != ""
+		for _, risk := range applied.Risks {
+			request.Accept = append(request.Accept, risk.Name)
+		}
 		// The answer only covers what was shown, and someone may have deployed while the question was open.
 		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash
 		applied, err = apply(ctx, client, request)

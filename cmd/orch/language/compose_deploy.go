@@ -34,6 +34,10 @@ type Projects struct {
 
 	BuildVariables map[string]string // likewise
 	Unsupported    []compose.UnsupportedBuild
+
+	// IsSet says whether each variable that the files use has a value. If a project has an env file, the variables that
+	// it lacks are left out, as they are unset on purpose.
+	IsSet map[string]bool
 }
 
 // ProjectFile is the first file of a Compose project.
@@ -84,6 +88,24 @@ func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 			s.File = filepath.Join(filepath.Dir(f.Path), s.File)
 		}
 		p.Secrets = append(p.Secrets, s)
+	}
+}
+
+// addVariables records which variables of a project have a value. envFiles are those from --env-file.
+func (p *Projects) addVariables(read *compose.Project, envFiles []string) {
+	_, err := os.Stat(filepath.Join(read.Dir, ".env"))
+	hasEnvFile := err == nil || len(envFiles) > 0
+	uses := slices.Clone(read.Uses)
+	for _, s := range read.Substituted {
+		uses = append(uses, s.Use)
+	}
+	if p.IsSet == nil {
+		p.IsSet = map[string]bool{}
+	}
+	for _, use := range uses {
+		if _, isSet := read.Values[use.Name]; use.Name != "" && (isSet || !hasEnvFile) {
+			p.IsSet[use.Name] = isSet
+		}
 	}
 }
 

@@ -88,6 +88,7 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 		}
 	}
 	im.projects.add(f, made)
+	im.projects.addVariables(p, f.EnvFiles)
 	if o.Run {
 		im.projects.FormerName = compose.StackName(p.FormerName)
 	}

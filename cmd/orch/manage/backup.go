@@ -19,7 +19,7 @@ import (
 func backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup", Short: "List, take and verify backups, and choose where they go",
-		Long: `An admin adds a target, and playbooks say which volumes are backed up there
+		Long: `An admin adds a target, and volumes are backed up daily or as playbooks say
 (` + "`orch doc backup`" + `). The cluster's own state and images go to every target;
 these commands call them "cluster".
 

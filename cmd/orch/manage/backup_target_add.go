@@ -37,7 +37,7 @@ func backupTargetAdd() *cobra.Command {
 		Use: "add NAME URL", Short: "Test a place for backups, add it, and save its recovery key",
 		Long: `Add a place for backups. One node writes a test object there, all nodes read it,
 and one deletes it. From then on, the cluster's state is backed up there, and
-playbooks can name the target. URL is one of:
+a stack's volumes are from its next deployment on. URL is one of:
 
   s3:HOST/BUCKET[/PATH]         or s3:http://HOST:PORT/BUCKET[/PATH]
   sftp:USER@HOST:/PATH          or sftp://USER@HOST:PORT//PATH
@@ -143,8 +143,8 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 	} else if !isNew {
 		did = "Backup target " + name + " is unchanged"
 	}
-	return cli.Report(cmd, nil, "%s, tested on %s.\nThe recovery key is in %s.\n%s",
-		did, cli.Counted(len(r.Tested), "node"), path, keepTheKey)
+	return cli.Report(cmd, nil, "%s, tested on %s.\nEach stack's volumes are backed up from its next deployment on.\n"+
+		"The recovery key is in %s.\n%s", did, cli.Counted(len(r.Tested), "node"), path, keepTheKey)
 }
 
 // prepareKeyFile makes sure that the key is at path before any backup needs it. saved is what is there already.

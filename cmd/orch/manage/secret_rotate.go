@@ -18,6 +18,7 @@ import (
 func secretRotate() *cobra.Command {
 	var from string
 	var dryRun bool
+	var accept []string
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "rotate NAME", Short: "Give a secret a new value, and update the services that use it",
@@ -32,7 +33,7 @@ the cluster updates them one after the other, even if this command exits;
 		Example: "  orch secret rotate api-token --from token.txt\n  orch secret rotate shop/db-password",
 		Args:    cli.Exactly("a secret"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &api.RotateSecretRequest{Name: args[0], Confirm: true}
+			request := &api.RotateSecretRequest{Name: args[0], Confirm: true, Accept: accept}
 			if from != "" {
 				value, err := readSecret(cmd, from)
 				if err != nil {
@@ -63,6 +64,7 @@ the cluster updates them one after the other, even if this command exits;
 	}
 	cmd.Flags().StringVar(&from, "from", "", "read the new value from this `file`, or from standard input with -")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which services would be updated")
+	cli.AcceptFlag(cmd, &accept, api.RiskLockout)
 	timeoutFlag(cmd, &timeout)
 	return cmd
 }
@@ -113,7 +115,7 @@ func printRotationWarnings(cmd *cobra.Command, plan *api.RotateSecretResponse) {
 func rotateInSeveral(
 	cmd *cobra.Command, client clients.Cluster, request *api.RotateSecretRequest, timeout time.Duration,
 ) error {
-	start := &api.StartSecretRotationRequest{Name: request.Name, Value: request.Value}
+	start := &api.StartSecretRotationRequest{Name: request.Name, Value: request.Value, Accept: request.Accept}
 	out, err := clients.Call(cmd.Context(), client.StartSecretRotation, start)
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return fmt.Errorf("several stacks use secret %s, and not all engines can rotate it through them yet: "+

@@ -21,6 +21,7 @@ import (
 func serviceSet() *cobra.Command {
 	var timeout time.Duration
 	var dry bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "set STACK/SERVICE PATH=VALUE...", Short: "Change any field of a service",
 		Long: `Change fields of a service, as a release of its stack. PATH is the field's path
@@ -40,7 +41,7 @@ The next ` + "`orch deploy`" + ` restores what the playbook declares.`,
 		if err := cli.CheckServiceID(args[0]); err != nil {
 			return err
 		}
-		request := &api.UpdateServiceRequest{Service: args[0], Confirm: dry}
+		request := &api.UpdateServiceRequest{Service: args[0], Confirm: dry, Accept: accept}
 		for _, arg := range args[1:] {
 			path, value, ok := cutPath(arg)
 			if !ok {
@@ -54,6 +55,7 @@ The next ` + "`orch deploy`" + ` restores what the playbook declares.`,
 	}
 	timeoutFlag(cmd, &timeout)
 	dryRunFlag(cmd, &dry)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout)
 	return cmd
 }
 
@@ -103,6 +105,7 @@ func serviceUpdate() *cobra.Command {
 	f := &updateFlags{}
 	var timeout time.Duration
 	var dry bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "update STACK/SERVICE", Short: "Change a service with flags, like docker service update",
 		Args: cli.ServiceArg,
@@ -114,7 +117,7 @@ restores what the playbook declares.`,
   orch service update shop/web --env-add LEVEL=debug --limit-memory 512M`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		request := &api.UpdateServiceRequest{Service: args[0], Confirm: dry}
+		request := &api.UpdateServiceRequest{Service: args[0], Confirm: dry, Accept: accept}
 		inspect := &api.InspectServiceRequest{Service: args[0]}
 		current, err := clients.Call(cmd.Context(), client.InspectService, inspect)
 		if err != nil {
@@ -150,6 +153,7 @@ restores what the playbook declares.`,
 	flags.String("update-delay", "", "`time` between the steps of an update, such as 10s")
 	timeoutFlag(cmd, &timeout)
 	dryRunFlag(cmd, &dry)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout)
 	return cmd
 }
 

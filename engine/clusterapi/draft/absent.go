@@ -78,23 +78,6 @@ func refuseForAbsence(why string) error {
 	return refusal(Blocked, fmt.Errorf("nothing was changed: %s: try again when the node is back in service", why))
 }
 
-// CheckPresenceForRotation is like CheckPresence for all stacks that are about to get a secret's value.
-func (b *Builder) CheckPresenceForRotation(ctx context.Context, stacks []string, value *api.SecretValue) error {
-	for _, stack := range stacks {
-		if v := b.View(); !hasAbsentNode(v, Running(v, stack)) {
-			continue
-		}
-		d, err := b.Rotate(ctx, stack, value)
-		if err != nil {
-			return err
-		}
-		if err := b.CheckPresence(ctx, d); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // hasAbsentNode reports whether some node couldn't start one of a stack's services.
 func hasAbsentNode(v state.View, stack *api.StackSpec) bool {
 	for _, n := range v.Nodes() {

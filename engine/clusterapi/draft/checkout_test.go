@@ -17,37 +17,45 @@ func TestReplacement(t *testing.T) {
 	staging.EnvFiles = []string{"staging.env"}
 	sibling := clone("/a", "host/shop", "1")
 	sibling.Subfolder = "blog/docker"
-	const silent, doubts, refuses = "silent", "doubts", "refuses"
+	withValues := clone("/a", "host/shop")
+	withoutValues := clone("/b", "host/shop")
+	withoutOthers := clone("/b", "host/shop")
+	withValues.SetVariables = []string{"DB_HOST"}
+	withoutValues.UnsetVariables = []string{"DB_HOST", "PORT"}
+	withoutOthers.UnsetVariables = []string{"PORT"}
+	const silent, project, env = "", api.RiskOtherProject, api.RiskOtherEnv
 	for name, c := range map[string]struct {
 		before, now         *api.Checkout
 		keepsOne, keepsNone string
 	}{
-		"a second checkout":           {shop, clone("/b", "host/shop", "1"), silent, silent},
-		"a shallow clone":             {shop, clone("/b", "host/shop"), silent, silent},
-		"a rewritten history":         {shop, clone("/a", "host/shop", "2"), silent, silent},
-		"a fork, or a template":       {shop, clone("/b", "host/fork", "1"), silent, doubts},
-		"a shallow fork":              {shop, clone("/b", "host/fork"), doubts, refuses},
-		"another repository":          {shop, clone("/b", "host/blog", "2"), doubts, refuses},
-		"another at the same path":    {shop, clone("/a", "host/blog", "2"), doubts, refuses},
-		"another without remotes":     {clone("/a", "", "1"), clone("/b", "", "2"), doubts, refuses},
-		"the same without a remote":   {clone("/a", "", "1"), clone("/a", "", "1"), silent, silent},
-		"nothing to compare":          {clone("/a", "", "1"), clone("/b", "host/shop"), silent, refuses},
-		"after a shallow clone":       {clone("/a", "host/shop"), clone("/b", "", "2"), silent, refuses},
-		"at a shallow clone's path":   {clone("/a", "host/shop"), clone("/a", "", "2"), silent, refuses},
-		"after its first commit":      {clone("/a", ""), clone("/a", "", "1"), silent, doubts},
-		"another folder in it":        {shop, sibling, doubts, doubts},
-		"another env file":            {shop, staging, doubts, doubts},
-		"no env file any more":        {staging, shop, doubts, doubts},
-		"the same folder without Git": {&api.Checkout{Folder: "/a"}, shop, silent, silent},
-		"another folder without Git":  {shop, &api.Checkout{Folder: "/b"}, doubts, doubts},
-		"no record":                   {nil, staging, silent, doubts},
+		"a second checkout":            {shop, clone("/b", "host/shop", "1"), silent, silent},
+		"a shallow clone":              {shop, clone("/b", "host/shop"), silent, silent},
+		"a rewritten history":          {shop, clone("/a", "host/shop", "2"), silent, silent},
+		"a fork, or a template":        {shop, clone("/b", "host/fork", "1"), silent, project},
+		"a shallow clone after a move": {shop, clone("/b", "other/shop"), silent, project},
+		"a renamed shallow fork":       {shop, clone("/b", "host/fork"), project, project},
+		"another repository":           {shop, clone("/b", "host/blog", "2"), project, project},
+		"another at the same path":     {shop, clone("/a", "host/blog", "2"), project, project},
+		"another without remotes":      {clone("/a", "", "1"), clone("/b", "", "2"), project, project},
+		"the same without a remote":    {clone("/a", "", "1"), clone("/a", "", "1"), silent, silent},
+		"nothing to compare":           {clone("/a", "", "1"), clone("/b", "host/shop"), silent, project},
+		"after a shallow clone":        {clone("/a", "host/shop"), clone("/b", "", "2"), silent, project},
+		"at a shallow clone's path":    {clone("/a", "host/shop"), clone("/a", "", "2"), silent, project},
+		"after its first commit":       {clone("/a", ""), clone("/a", "", "1"), silent, project},
+		"another folder in it":         {shop, sibling, project, project},
+		"another env file":             {shop, staging, env, env},
+		"no env file any more":         {staging, shop, env, env},
+		"a checkout without .env":      {withValues, withoutValues, env, env},
+		"its values in the shell":      {withValues, withoutOthers, silent, silent},
+		"the same folder without Git":  {&api.Checkout{Folder: "/a"}, shop, silent, silent},
+		"another folder without Git":   {shop, &api.Checkout{Folder: "/b"}, project, project},
+		"no record":                    {nil, staging, silent, project},
 	} {
 		current := &api.Release{Stack: "s", Spec: stackOf("s", "web data", "db data"), Checkout: c.before}
 		for service, want := range map[string]string{"web": c.keepsOne, "blog": c.keepsNone} {
 			next := &api.Release{Stack: "s", Spec: stackOf("s", service+" data"), Checkout: c.now}
-			r := replacementOf(current, current.Spec, next)
-			require.Equal(t, want != silent, r.Text != "", "%s, with %s: %s", name, service, r.Text)
-			require.Equal(t, want == refuses, r.IsRefused, "%s, with %s", name, service)
+			r := replacementRisk(current, current.Spec, next)
+			require.Equal(t, want, r.GetName(), "%s, with %s: %s", name, service, r.GetText())
 		}
 	}
 }

@@ -38,19 +38,23 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := b.settleTasks(ctx, v, old, d); err != nil {
 		return nil, err
 	}
+	if err := d.checkSkippedStrategies(v, old); err != nil {
+		return nil, err
+	}
 	b.settleRollouts(ctx, v, old, d)
 	b.summarize(v, old, d)
 	return d, nil
 }
 
 // validate needs the spec as a playbook or an operator's change has left it. It leaves a normalized and valid spec,
-// with the ttl and the volumes for VOLUMEs that the stack keeps. From here on, each service has a task.
+// with the ttl, the volumes for VOLUMEs that the stack keeps, and its backups. From here on, each service has a task.
 func (d *Draft) validate(v state.View) error {
 	if err := d.settleTTL(v); err != nil {
 		return err
 	}
 	d.carryImageVolumes(v)
 	spec.Normalize(d.Release.Spec)
+	d.settleDefaultBackups(v)
 	return refusal(Invalid, spec.Validate(d.Release.Spec))
 }
 
@@ -243,7 +247,6 @@ func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	}
 	d.Changes = d.volumeNames.Changes(old, d.Release.Spec)
 	d.warnOfAbsentNodes(v)
-	d.warnOfSkippedStrategies(v)
 	if !d.isRollback { // a rollback may yet be told to take the data back, so SetPace does this for it
 		d.warnOfRuns(v)
 	}

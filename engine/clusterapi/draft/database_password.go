@@ -113,6 +113,13 @@ func officialDatabase(svc *api.ServiceSpec) (databaseImage, bool) {
 	return image, isKnown
 }
 
+func hasOfficialDatabase(stack *api.StackSpec) bool {
+	return slices.ContainsFunc(stack.GetServices(), func(svc *api.ServiceSpec) bool {
+		_, isDatabase := officialDatabase(svc)
+		return isDatabase
+	})
+}
+
 // holderOfFiles returns the service of old whose files in a folder svc goes on with, or nil. That is svc itself, or a
 // service that the stack drops, as when the database is renamed.
 func holderOfFiles(v state.View, old, stack *api.StackSpec, svc *api.ServiceSpec, folder string) *api.ServiceSpec {
@@ -160,8 +167,8 @@ func lockoutByRollback(variable, service, steps string, canKeepSecret bool) stri
 	if canKeepSecret {
 		text += "A rollback with --keep-secrets leaves the password as it is. "
 	}
-	return text + "To let them in after the rollback, deploy the newer password again with --yes, or change it back " +
-		"in the database: " + steps
+	return text + "To let them in after the rollback, deploy the newer password again with --accept lockout, or " +
+		"change it back in the database: " + steps
 }
 
 // stepsToChange says how to change the password in the database, as the end of a sentence.

@@ -111,7 +111,7 @@ func TestARollbackOfAPasswordNamesTheWaysOutThatWork(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, d.Lockouts, 1)
 		require.Contains(t, d.Lockouts[0], "If the password was changed in the database meanwhile")
-		require.Contains(t, d.Lockouts[0], "again with --yes, or change it back")
+		require.Contains(t, d.Lockouts[0], "again with --accept lockout, or change it back")
 		require.Equal(t, isSecret, strings.Contains(d.Lockouts[0], "--keep-secrets"))
 
 		h.b.RollbackSecrets = NoSecrets

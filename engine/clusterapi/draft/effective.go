@@ -47,7 +47,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 	effective := &api.StackSpec{
 		Name: base.Name, Labels: base.Labels, Notify: base.Notify, Services: effectiveServices(v, st.Name, release),
 		Networks: base.Networks, Volumes: base.Volumes, Secrets: base.Secrets, Configs: base.Configs,
-		OnFailure: base.OnFailure, MaxParallel: base.MaxParallel, Ttl: ttlOf(v, st.Name),
+		OnFailure: base.OnFailure, MaxParallel: base.MaxParallel, Ttl: ttlOf(v, st.Name), Cluster: base.Cluster,
 	}
 	for _, svc := range v.ServicesOf(st.Name) {
 		if svc.Removed {

@@ -140,6 +140,7 @@ func checkMayStop(svc *api.ServiceSpec) error {
 // recheckVolumes repeats the checks of a draft whose volumes have changed since.
 func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) error {
 	spec.Normalize(d.Release.Spec)
+	d.settleDefaultBackups(v)
 	if err := spec.Validate(d.Release.Spec); err != nil {
 		return refusal(Invalid, err)
 	}
@@ -178,8 +179,8 @@ func (d *Draft) warnIfBackupsMissImageVolumes(svc *api.ServiceSpec) {
 	}
 	for _, m := range svc.Task.Mounts {
 		backup := spec.DeclaredVolume(d.Release.Spec, m.Source).GetBackup()
-		if m.Type != api.MountVolume || backup == nil {
-			continue
+		if m.Type != api.MountVolume || backup == nil || backup.Automatic {
+			continue // without a choice, the volume of the kept path is backed up in the same way
 		}
 		if backup.Consistency == api.ConsistencyDump {
 			continue // a dump doesn't come from the volume's files

@@ -40,6 +40,9 @@ func (b *Builder) ForPlan(ctx context.Context, plan *api.PlanRequest) (*Draft, e
 // completePlaybook completes the draft of an evaluated playbook. All steps that edit its spec come before complete,
 // which validates the result. The steps after it only add warnings and changes for operators to read.
 func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.ApplyRequest) (*Draft, error) {
+	if err := checkCluster(b.View(), d.Release.Spec); err != nil {
+		return nil, err
+	}
 	err := b.findPreviousCounts(ctx, d)
 	if err != nil {
 		return nil, err
@@ -77,11 +80,22 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 	if len(d.Changes) == 0 {
 		d.Changes = d.functionChanges(b.View())
 	}
-	if !req.Replace {
-		d.warnOfReplacement(b.View())
+	if d.isPlan {
+		for _, r := range d.checkoutRisks(b.View()) {
+			d.warnf("warning: %s Otherwise, `orch deploy` needs --accept %s.", r.Text, r.Name)
+		}
 	}
 	d.noteSelfHealing(b.View())
 	return d, nil
+}
+
+// checkCluster refuses a stack that names another cluster.
+func checkCluster(v state.View, stack *api.StackSpec) error {
+	if name := v.Cluster().GetName(); stack.Cluster != "" && stack.Cluster != name {
+		return refusal(Blocked, fmt.Errorf("nothing was changed: stack %q belongs on the cluster %q, but this is %q: "+
+			"choose the cluster with --context", stack.Name, stack.Cluster, name))
+	}
+	return nil
 }
 
 // noteSelfHealing says so if a deployment is the first of its stack since the upgrade that brought these defaults.

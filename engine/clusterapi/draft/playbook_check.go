@@ -24,10 +24,6 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 	if why := otherFileProblem(b.View(), d.Release, d.bundle); why != "" && !req.Replace {
 		return refusal(Blocked, errors.New(why))
 	}
-	// With GuardCheckout, the handler commits nothing, and lets the client ask.
-	if r := d.Replacement(b.View()); r.IsRefused && !req.Replace && !req.GuardCheckout {
-		return refusal(Blocked, fmt.Errorf("nothing was changed. %s To replace this one, add --replace", r.Text))
-	}
 	if req.Force {
 		return nil
 	}

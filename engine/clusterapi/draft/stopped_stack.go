@@ -3,6 +3,8 @@ package draft
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -24,21 +26,44 @@ func checkNoStart(v state.View, stack string) error {
 	return nil
 }
 
-// warnOfSkippedStrategies names the services of a stopped stack whose strategies might have run jobs. It needs
-// Draft.Changes.
-func (d *Draft) warnOfSkippedStrategies(v state.View) {
+// checkSkippedStrategies refuses a new version in a stopped stack if its strategy might have run a job. Without tasks
+// to replace, the strategy is skipped, and the version would start without its migration. old is what the stack has.
+func (d *Draft) checkSkippedStrategies(v state.View, old *api.StackSpec) error {
 	st := v.Stack(d.Release.Stack)
-	isOnDemand := func(s *api.ServiceSpec) bool { return s.Job.GetOnDemand() }
-	if !st.GetStopped() || st.Removed || !slices.ContainsFunc(d.Release.Spec.Services, isOnDemand) {
-		return
+	isRotation := !d.isFromPlaybook() && len(d.newSecrets) > 0
+	if !st.GetStopped() || st.Removed || d.isRollback || isRotation {
+		return nil
 	}
-	for _, c := range d.Changes {
-		if c.Kind != api.KindService || c.Effect != api.EffectRollout {
-			continue
-		}
-		if !spec.HasDefaultStrategy(serviceIn(d.Release, c.Name).GetUpdate()) {
-			d.warnf("Stack %s is stopped, so service %s starts without its strategy, and without the jobs that only "+
-				"the strategy runs.", st.Name, c.Name)
+	for _, svc := range d.Release.Spec.Services {
+		before := spec.Find(old.GetServices(), svc.Name)
+		if before != nil && isNewVersion(before.Task, svc.Task) && mayRunJob(d.Release.Spec, svc.Update) {
+			return refusal(Blocked, fmt.Errorf("cannot update service %q while its stack is stopped, because that "+
+				"would skip its strategy and the jobs that it runs: run `orch stack start %s` first",
+				svc.Name, st.Name))
 		}
 	}
+	return nil
+}
+
+// mayRunJob reports whether the strategy of a policy may run one of a stack's jobs. Those of the library only run the
+// jobs that their parameters name.
+func mayRunJob(stack *api.StackSpec, p *api.RolloutPolicy) bool {
+	if spec.HasDefaultStrategy(p) {
+		return false
+	}
+	isFromLibrary := strings.HasPrefix(p.Strategy, "@orch//")
+	return slices.ContainsFunc(stack.Services, func(job *api.ServiceSpec) bool {
+		isNamed := strings.Contains(p.ParamsJson, strconv.Quote(job.Name))
+		return job.Job.GetOnDemand() && (isNamed || (!isFromLibrary && !hasOtherPurpose(stack, job.Name)))
+	})
+}
+
+// hasOtherPurpose reports whether a stack runs a job around a rollout, for a backup or for its events.
+func hasOtherPurpose(stack *api.StackSpec, job string) bool {
+	surroundsRollout := func(s *api.ServiceSpec) bool {
+		return slices.Contains(s.Update.GetBefore(), job) || slices.Contains(s.Update.GetAfter(), job)
+	}
+	return slices.ContainsFunc(stack.Services, surroundsRollout) ||
+		slices.ContainsFunc(stack.Volumes, func(v *api.VolumeSpec) bool { return v.Backup.GetVerify() == job }) ||
+		slices.ContainsFunc(stack.Notify, func(n *api.NotifySpec) bool { return n.Job && n.Name == job })
 }

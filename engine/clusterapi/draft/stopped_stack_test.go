@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func TestAJobThatFailsAtTheStartIsRepeatedByTheSamePlaybook(t *testing.T) {
 	require.EqualValues(t, 2, h.b.View().Service("app/migrate").Run.Number)
 }
 
-func TestAStoppedStackNamesTheStrategiesThatItSkips(t *testing.T) {
+func TestAStoppedStackSkipsNoJobOfAStrategy(t *testing.T) {
 	h := newHistory(t)
 	declare := func(image, strategy string) (*Draft, error) {
 		task := func() *api.TaskSpec { return &api.TaskSpec{Runtime: api.RuntimeDocker, Image: image} }
@@ -45,6 +46,9 @@ func TestAStoppedStackNamesTheStrategiesThatItSkips(t *testing.T) {
 			{Name: "web", Mode: api.ModeReplicated, Replicas: 1, Task: task(), Update: &api.RolloutPolicy{}},
 		}}
 		stack.Services[1].Update.Strategy = strategy
+		if strings.HasSuffix(strategy, "expand_contract") {
+			stack.Services[1].Update.ParamsJson = `{"expand":"expand"}`
+		}
 		return h.b.complete(t.Context(), &Draft{Release: &api.Release{Stack: "app", Spec: stack}})
 	}
 	h.commit(declare("v1", ""))
@@ -53,8 +57,17 @@ func TestAStoppedStackNamesTheStrategiesThatItSkips(t *testing.T) {
 	d, err := declare("v2", "")
 	require.NoError(t, err)
 	require.Empty(t, d.Warnings)
-	d, err = declare("v2", "@orch//database.star:expand_contract")
+	const strategy = "@orch//database.star:expand_contract"
+	_, err = declare("v1", strategy)
+	require.NoError(t, err, "the version is the same")
+	_, err = declare("v2", "@orch//rollout.star:canary")
+	require.NoError(t, err, "it runs no job")
+	for _, strategy := range []string{strategy, "app.star:careful"} {
+		_, err = declare("v2", strategy)
+		require.ErrorContains(t, err, "run `orch stack start app` first")
+	}
+
+	require.NoError(t, h.SetStack("app", api.StackStart))
+	_, err = declare("v2", strategy)
 	require.NoError(t, err)
-	require.Len(t, d.Warnings, 1)
-	require.Contains(t, d.Warnings[0], "service web starts without its strategy")
 }

@@ -34,12 +34,13 @@ func withCopies(copies string, services ...string) *api.StackSpec {
 	return stack
 }
 
-// runChecked deploys a stack that checkData accepts, lets its tasks write, and returns the warnings.
+// runChecked deploys a stack that checkData accepts, lets its tasks write, and returns the warnings. As in a rollback,
+// several replicas may write to data without a choice of copies.
 func runChecked(t *testing.T, w *simulate.World, stack *api.StackSpec) string {
 	t.Helper()
-	d, err := check(w, stack)
-	succeed(t, err)
-	_, err = w.Apply(stack, "run")
+	d := &Draft{Release: &api.Release{Stack: stack.Name, Spec: stack}, isRollback: true, bundle: &api.Bundle{}}
+	succeed(t, d.checkData(w.State.View()))
+	_, err := w.Apply(stack, "run")
 	succeed(t, err)
 	succeed(t, w.Advance(time.Minute))
 	w.Write()

@@ -42,6 +42,7 @@ func (d *Draft) checkData(v state.View) error {
 		if svc.Mode != api.ModeGlobal && len(svc.Task.GetMounts()) > 0 {
 			c.checkStaysWithData(svc)
 			c.checkSharedWithGlobal(svc)
+			c.checkReplicasOfWriter(svc)
 		}
 	}
 	c.warnOfUndecidedCopies()

@@ -19,7 +19,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		examined: "services networks volumes secrets configs",
 		// access.MayChange, the webhooks' loop when it connects, and CheckLimits.
 		elsewhere: "name notify ttl",
-		harmless:  "on_failure max_parallel labels",
+		harmless:  "on_failure max_parallel labels cluster",
 	},
 	"NotifySpec": {elsewhere: "name", harmless: "job on format template"}, // it names a secret or a job of the stack
 	"ServiceSpec": {
@@ -113,12 +113,12 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
 		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica file_versions " +
-			"delivers_edits history",
+			"delivers_edits history no_backup",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {
 		harmless: "target every keep consistency dump restore before after service max_pause timeout verify " +
-			"verify_every",
+			"verify_every automatic",
 	},
 	// It names a volume of its own stack, and its commands run in that stack's tasks.
 	"HistorySpec": {harmless: "of spans replay"},

@@ -30,6 +30,7 @@ seed = job("seed", image = "seed:2", depends_on = [started(db)])
 web = service(
     "web",
     image = "web:2",
+    ports = [80],
     replicas = param("replicas", default = 3, doc = "of web"),
     constraints = ["node.labels.zone == " + zone] if zone else [],
     depends_on = [ready(db)],

@@ -7,7 +7,7 @@ app = service(
     image = "acme/blog:" + tag,
     pull = "never",
     command = [] if tag == "5.1" else ["fail", "cannot read config.json"],
-    mounts = [mount(volume("uploads"), "/uploads")],
+    mounts = [mount(volume("uploads", backup = False), "/uploads")],
     ports = [8888],
     routes = [route("blog.test", tls = "internal")],
     constraints = ["node.labels.doomed == yes"],

@@ -15,15 +15,16 @@ image = _on("registry", "127.0.0.1:5000/", "") + "app:" + _value("tag", "1")
 size = resources(memory = _on("large", "2Gi", "64Mi"), memory_limit = "2Gi")
 data = volume(
     _value("volume", "data").replace("N", task.slot),
-    backup = _on("backup", backup("off", every = "6h")),
+    backup = _on("backup", backup("off", every = "6h"), _on("daily", None, False)),
     renamed_from = _on("renamed", "data"),
+    copies = _on("per-node", "per_node"),
 )
 uploads = volume(
     _on("per-slot-uploads", "uploads-" + task.slot, "uploads"),
     renamed_from = _on("per-slot-uploads", "uploads"),
     shared = "shared" in features,
     copies = _on("per-slot-uploads", None, _value("copies")),
-    backup = _on("backup", backup("off", every = "6h")),
+    backup = _on("backup", backup("off", every = "6h"), _on("daily", None, False)),
 )
 shared = [network("backbone", shared = True)] if name == "shop" else []
 needs_shop = "needs-shop" in features and name != "shop"

@@ -1,7 +1,10 @@
 # shellcheck shell=sh
-# Deletes orch's files in the data folder, the tasks' data included, and then
-# the folder if it is empty. Prints the names of the entries that stay.
-# $1 data folder, $2 default data folder
+# Deletes orch's files in the data folder, and then the folder if it is empty.
+# Prints the names of the entries that stay.
+# $1 data folder, $2 default data folder, $3 "true" to delete the volumes of process tasks, too
+
+kept=orch-kept-volumes # keptVolumes in reset.go
+deletes_volumes=$3
 
 # These lists have what any release writes to the folder, so never remove a name.
 marks='node-id keys.json membership.json format orch.sock orch.log'
@@ -45,14 +48,29 @@ delete_within() {
 	rmdir "$parent" 2>/dev/null
 }
 
+# Moves the volumes of process tasks to where neither this script nor a later cluster takes them for its own.
+keep_volumes() {
+	if [ "$deletes_volumes" = true ] || [ -L process ]; then return; fi
+	aside=$kept/$(date -u +%Y%m%d-%H%M%S)-$$
+	for volumes in process/volumes process/generations; do
+		if [ -z "$(ls -A "$volumes" 2>/dev/null)" ]; then continue; fi
+		(umask 077 && mkdir -p "$aside") && mv "$volumes" "$aside/" || exit 1
+	done
+}
+
 if [ "$1" = "$2" ] && [ -L "$1" ]; then set -- "$1" ""; fi # a link may lead to a disk that others use too
 [ -d "$1" ] || exit 0
 cd "$1" || exit 1
 
+if [ "$deletes_volumes" = true ]; then rm -rf "$kept" || fail "$kept"; fi
 if [ "$1" = "$2" ]; then
-	# The default folder is orch's alone. It must end up empty, even after a failed start or a newer release.
-	for name in * .[!.]* ..?*; do rm -rf "./$name" || fail "$name"; done
+	keep_volumes
+	# The default folder is orch's alone. Nothing else may stay, even after a failed start or a newer release.
+	for name in * .[!.]* ..?*; do
+		if [ "$name" != "$kept" ]; then rm -rf "./$name" || fail "$name"; fi
+	done
 elif was_used_by_orch; then # otherwise, as after a mistyped --data-dir, a name such as snapshots is someone else's
+	keep_volumes
 	for name in $folders; do
 		if [ -d "$name" ]; then rm -rf "$name" || fail "$name"; fi
 	done
