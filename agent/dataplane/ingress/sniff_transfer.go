@@ -75,7 +75,7 @@ func (s *sniffer) followResponse(data []byte, size int) {
 	}
 }
 
-// takeHead moves on after a head has been parsed, unless it is that of an interim response.
+// takeHead moves on after a head has been parsed, unless the response is an interim one.
 func (t *tcpTransfer) takeHead(head *response) {
 	switch {
 	case head.status == http.StatusSwitchingProtocols:

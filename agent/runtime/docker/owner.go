@@ -66,8 +66,11 @@ func (r *Runtime) defaultOwner(ctx context.Context, t *task.Task, id string, m *
 		return "", nil
 	}
 	isRoots, isEmpty, err := r.inspectFolder(ctx, id, m.Target)
-	if err != nil || !isRoots || (!isEmpty && !t.IsLibraryData(m)) {
+	if err != nil || !isRoots {
 		return "", err
+	}
+	if !isEmpty && !t.IsLibraryData(m) {
+		return "", nil // another task may have written those files as root
 	}
 	uid, gid, err := r.resolveUser(ctx, id, user)
 	if err != nil {

@@ -111,7 +111,7 @@ func secondStackRisk(v state.View, next *api.Release) *api.Risk {
 
 // isNamedAfter reports whether a stack has the name of a folder, apart from its case and its punctuation.
 func isNamedAfter(stack, folder string) bool {
-	isPunctuation := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
+	isPunctuation := func(r rune) bool { return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789", r) }
 	letters := func(name string) string { return strings.Join(strings.FieldsFunc(name, isPunctuation), "") }
 	return letters(stack) == letters(strings.ToLower(path.Base(folder)))
 }

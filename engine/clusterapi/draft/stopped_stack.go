@@ -30,9 +30,12 @@ func checkNoStart(v state.View, stack string) error {
 // to replace, the strategy is skipped, and the version would start without its migration. old is what the stack has.
 func (d *Draft) checkSkippedStrategies(v state.View, old *api.StackSpec) error {
 	st := v.Stack(d.Release.Stack)
-	isRotation := !d.isFromPlaybook() && len(d.newSecrets) > 0
-	if !st.GetStopped() || st.Removed || d.isRollback || isRotation {
+	if !st.GetStopped() || st.Removed {
 		return nil
+	}
+	isRotation := !d.isFromPlaybook() && len(d.newSecrets) > 0
+	if d.isRollback || isRotation {
+		return nil // neither brings a version that needs a migration
 	}
 	for _, svc := range d.Release.Spec.Services {
 		before := spec.Find(old.GetServices(), svc.Name)
@@ -45,16 +48,21 @@ func (d *Draft) checkSkippedStrategies(v state.View, old *api.StackSpec) error {
 	return nil
 }
 
-// mayRunJob reports whether the strategy of a policy may run one of a stack's jobs. Those of the library only run the
-// jobs that their parameters name.
+// mayRunJob reports whether the strategy of a policy may run one of a stack's jobs. The library's strategies only
+// run the jobs that their parameters name.
 func mayRunJob(stack *api.StackSpec, p *api.RolloutPolicy) bool {
 	if spec.HasDefaultStrategy(p) {
 		return false
 	}
 	isFromLibrary := strings.HasPrefix(p.Strategy, "@orch//")
 	return slices.ContainsFunc(stack.Services, func(job *api.ServiceSpec) bool {
-		isNamed := strings.Contains(p.ParamsJson, strconv.Quote(job.Name))
-		return job.Job.GetOnDemand() && (isNamed || (!isFromLibrary && !hasOtherPurpose(stack, job.Name)))
+		if !job.Job.GetOnDemand() {
+			return false
+		}
+		if strings.Contains(p.ParamsJson, strconv.Quote(job.Name)) {
+			return true
+		}
+		return !isFromLibrary && !hasOtherPurpose(stack, job.Name) // its code may name any job
 	})
 }
 

@@ -12,8 +12,11 @@ import (
 // rows.
 func (c *dataCheck) checkReplicasOfWriter(svc *api.ServiceSpec) {
 	count := spec.MaxReplicas(svc)
-	if svc.Mode != api.ModeReplicated || count <= 1 || c.draft.isRollback || c.hasDeclaredReplicas(svc) {
+	if svc.Mode != api.ModeReplicated || count <= 1 {
 		return
+	}
+	if c.draft.isRollback || c.hasDeclaredReplicas(svc) {
+		return // the stack has run like that, or its Compose file asks for it
 	}
 	for _, m := range svc.Task.Mounts {
 		name := spec.SourceOf(c.next, svc.Name, m)
