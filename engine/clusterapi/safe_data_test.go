@@ -138,3 +138,15 @@ func TestARotationThatLocksClientsOutIsRefused(t *testing.T) {
 	rotation.Accept = []string{api.RiskLockout}
 	d.done(errorOf(d.RotateSecret(t.Context(), connect.NewRequest(rotation))))
 }
+
+func TestAcceptingAnotherProjectDoesNotAcceptAnotherEnvFile(t *testing.T) {
+	d := newDesk(t)
+	first := &api.ApplyRequest{Checkout: &api.Checkout{Folder: "/a"}}
+	_, err := d.tryDeploy(stackOf("s", container("web")), first)
+	require.NoError(t, err)
+	_, err = d.tryDeploy(stackOf("s", container("web"), container("worker")), &api.ApplyRequest{
+		Checkout: &api.Checkout{Folder: "/b", EnvFiles: []string{"staging.env"}},
+		Accept:   []string{api.RiskOtherProject},
+	})
+	require.ErrorContains(t, err, "--accept other-env")
+}

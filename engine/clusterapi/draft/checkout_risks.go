@@ -18,40 +18,47 @@ func (d *Draft) checkoutRisks(v state.View) []*api.Risk {
 	if !d.isFromPlaybook() || d.Release.Checkout == nil || len(d.Changes) == 0 {
 		return nil
 	}
-	var risk *api.Risk
-	if st := v.Stack(d.Release.Stack); st == nil || st.Removed {
-		risk = secondStackRisk(v, d.Release)
-	} else {
-		risk = replacementRisk(currentRelease(v, st), Effective(v, st), d.Release)
+	st := v.Stack(d.Release.Stack)
+	if st == nil || st.Removed {
+		return withoutNil(secondStackRisk(v, d.Release))
 	}
-	if risk == nil {
-		return nil
-	}
-	return []*api.Risk{risk}
+	return replacementRisks(currentRelease(v, st), Effective(v, st), d.Release)
 }
 
-// replacementRisk compares the next release with the current one, whose stack runs the given spec. It may return nil.
-func replacementRisk(current *api.Release, running *api.StackSpec, next *api.Release) *api.Risk {
+// replacementRisks compares the next release with the current one, whose stack runs the given spec.
+func replacementRisks(current *api.Release, running *api.StackSpec, next *api.Release) []*api.Risk {
+	return withoutNil(otherProjectRisk(current, running, next), otherEnvRisk(current, next))
+}
+
+func withoutNil(risks ...*api.Risk) []*api.Risk {
+	return filter(risks, func(r *api.Risk) bool { return r != nil })
+}
+
+// otherProjectRisk returns a risk if the next release comes from another place, and otherwise nil.
+func otherProjectRisk(current *api.Release, running *api.StackSpec, next *api.Release) *api.Risk {
 	stays := func(svc *api.ServiceSpec) bool { return serviceIn(next, svc.Name) != nil }
 	removesAll := len(running.Services) > 0 && !slices.ContainsFunc(running.Services, stays)
-	advice := "To deploy a separate stack, give it another name in stack()."
-	if isComposeStack(next.Spec) {
-		advice = "To deploy a separate stack, name it with -p NAME."
+	change := projectChange(current, next, removesAll)
+	if change == "" {
+		return nil
 	}
-	if change := projectChange(current, next, removesAll); change != "" {
-		text := fmt.Sprintf("Stack %s was deployed %s.", next.Stack, change)
-		if removesAll {
-			text += fmt.Sprintf(" None of its services would stay (%s).", prose.FirstFew(spec.Names(running.Services)))
-		}
-		return &api.Risk{Name: api.RiskOtherProject, Text: text + " " + advice}
+	text := fmt.Sprintf("Stack %s was deployed %s.", next.Stack, change)
+	if removesAll {
+		text += fmt.Sprintf(" None of its services would stay (%s).", prose.FirstFew(spec.Names(running.Services)))
 	}
+	return &api.Risk{Name: api.RiskOtherProject, Text: text + " " + howToSeparate(next.Spec)}
+}
+
+// otherEnvRisk returns a risk if the next release has another source of variables, and otherwise nil.
+func otherEnvRisk(current, next *api.Release) *api.Risk {
 	before, now := current.Checkout, next.Checkout
 	if before == nil {
 		return nil
 	}
 	if !slices.Equal(before.EnvFiles, now.EnvFiles) {
-		return &api.Risk{Name: api.RiskOtherEnv, Text: fmt.Sprintf("Stack %s was deployed with the variables in %s, "+
-			"but this has those in %s. %s", next.Stack, envFilesOf(before), envFilesOf(now), advice)}
+		text := fmt.Sprintf("Stack %s was deployed with the variables in %s, but this has those in %s. %s",
+			next.Stack, envFilesOf(before), envFilesOf(now), howToSeparate(next.Spec))
+		return &api.Risk{Name: api.RiskOtherEnv, Text: text}
 	}
 	lost := filter(now.UnsetVariables, func(name string) bool { return slices.Contains(before.SetVariables, name) })
 	if len(lost) > 0 {
@@ -59,6 +66,13 @@ func replacementRisk(current *api.Release, running *api.StackSpec, next *api.Rel
 			"this checkout has no .env. Add that file, or set the variables.", next.Stack, prose.FirstFew(lost))}
 	}
 	return nil
+}
+
+func howToSeparate(s *api.StackSpec) string {
+	if isComposeStack(s) {
+		return "To deploy a separate stack, name it with -p NAME."
+	}
+	return "To deploy a separate stack, give it another name in stack()."
 }
 
 // projectChange completes "The stack was deployed" with how the places of two releases differ, or returns "" if that is

@@ -54,8 +54,11 @@ func TestReplacement(t *testing.T) {
 		current := &api.Release{Stack: "s", Spec: stackOf("s", "web data", "db data"), Checkout: c.before}
 		for service, want := range map[string]string{"web": c.keepsOne, "blog": c.keepsNone} {
 			next := &api.Release{Stack: "s", Spec: stackOf("s", service+" data"), Checkout: c.now}
-			r := replacementRisk(current, current.Spec, next)
-			require.Equal(t, want, r.GetName(), "%s, with %s: %s", name, service, r.GetText())
+			got := ""
+			for _, r := range replacementRisks(current, current.Spec, next) {
+				got += r.Name
+			}
+			require.Equal(t, want, got, "%s, with %s", name, service)
 		}
 	}
 }
