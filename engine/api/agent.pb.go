@@ -962,8 +962,11 @@ type Assignment struct {
 	ImageRights   *ImageRights         `protobuf:"bytes,30,opt,name=image_rights,json=imageRights,proto3" json:"image_rights,omitempty"` // unset: it may run any image that its node has
 	FilledFolders []*FilledFolder      `protobuf:"bytes,31,rep,name=filled_folders,json=filledFolders,proto3" json:"filled_folders,omitempty"`
 	AwaitedPorts  []uint32             `protobuf:"varint,32,rep,packed,name=awaited_ports,json=awaitedPorts,proto3" json:"awaited_ports,omitempty"` // as in Task
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// It starts with the data that this earlier task of its slot has in these folders, which are VOLUMEs of the image.
+	InheritsFrom     string   `protobuf:"bytes,33,opt,name=inherits_from,json=inheritsFrom,proto3" json:"inherits_from,omitempty"`
+	InheritedFolders []string `protobuf:"bytes,34,rep,name=inherited_folders,json=inheritedFolders,proto3" json:"inherited_folders,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
@@ -1209,6 +1212,20 @@ func (x *Assignment) GetFilledFolders() []*FilledFolder {
 func (x *Assignment) GetAwaitedPorts() []uint32 {
 	if x != nil {
 		return x.AwaitedPorts
+	}
+	return nil
+}
+
+func (x *Assignment) GetInheritsFrom() string {
+	if x != nil {
+		return x.InheritsFrom
+	}
+	return ""
+}
+
+func (x *Assignment) GetInheritedFolders() []string {
+	if x != nil {
+		return x.InheritedFolders
 	}
 	return nil
 }
@@ -6609,7 +6626,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12)\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x13.orch.v1.AssignmentR\x05tasks\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x1e\n" +
-	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\xaf\f\n" +
+	"\aresumed\x18\x04 \x01(\bB\x04\x88\xb5\x18\vR\aresumed\"\x95\r\n" +
 	"\n" +
 	"Assignment\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -6648,7 +6665,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"stopReason\x12A\n" +
 	"\fimage_rights\x18\x1e \x01(\v2\x14.orch.v1.ImageRightsB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vimageRights\x12F\n" +
 	"\x0efilled_folders\x18\x1f \x03(\v2\x15.orch.v1.FilledFolderB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rfilledFolders\x12-\n" +
-	"\rawaited_ports\x18  \x03(\rB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\fawaitedPorts\x1a9\n" +
+	"\rawaited_ports\x18  \x03(\rB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\fawaitedPorts\x12-\n" +
+	"\rinherits_from\x18! \x01(\tB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\finheritsFrom\x125\n" +
+	"\x11inherited_folders\x18\" \x03(\tB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\x10inheritedFolders\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +

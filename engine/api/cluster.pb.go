@@ -1408,7 +1408,7 @@ func (x *ApplyRequest) GetAccept() []string {
 // Risk is a harm that a release may do. The release is refused unless its request accepts the risk by name.
 type Risk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty-data | lockout | other-project | other-env | second-stack
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty-data | lockout | no-snapshot | old-image | other-project | other-env | second-stack
 	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // whole sentences, with the way to avoid it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

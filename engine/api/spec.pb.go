@@ -290,10 +290,12 @@ type ServiceSpec struct {
 	// While no task is ready, its name and its published ports lead to the tasks that run.
 	ServeUnready bool `protobuf:"varint,27,opt,name=serve_unready,json=serveUnready,proto3" json:"serve_unready,omitempty"`
 	// task.drain has the default's value, but was set, so it also limits tasks that are scaled away.
-	FixedDrain    bool           `protobuf:"varint,35,opt,name=fixed_drain,json=fixedDrain,proto3" json:"fixed_drain,omitempty"`
-	Refresh       *RefreshPolicy `protobuf:"bytes,36,opt,name=refresh,proto3" json:"refresh,omitempty"` // unset: only operators install newer images
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FixedDrain bool           `protobuf:"varint,35,opt,name=fixed_drain,json=fixedDrain,proto3" json:"fixed_drain,omitempty"`
+	Refresh    *RefreshPolicy `protobuf:"bytes,36,opt,name=refresh,proto3" json:"refresh,omitempty"` // unset: only operators install newer images
+	// The data in its image's VOLUMEs may be lost. Otherwise the engine sets task.keep_image_volumes if there are any.
+	DiscardsImageVolumes bool `protobuf:"varint,37,opt,name=discards_image_volumes,json=discardsImageVolumes,proto3" json:"discards_image_volumes,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ServiceSpec) Reset() {
@@ -499,6 +501,13 @@ func (x *ServiceSpec) GetRefresh() *RefreshPolicy {
 		return x.Refresh
 	}
 	return nil
+}
+
+func (x *ServiceSpec) GetDiscardsImageVolumes() bool {
+	if x != nil {
+		return x.DiscardsImageVolumes
+	}
+	return false
 }
 
 // RefreshPolicy says when the cluster installs the newer images of a service's tags by itself.
@@ -2313,7 +2322,7 @@ type FileRef struct {
 	OnChange string `protobuf:"bytes,6,opt,name=on_change,json=onChange,proto3" json:"on_change,omitempty"`
 	// The playbook gives this secret no mode. Only evaluation sets it: a release never has it.
 	DefaultMode bool `protobuf:"varint,7,opt,name=default_mode,json=defaultMode,proto3" json:"default_mode,omitempty"`
-	Writable    bool `protobuf:"varint,8,opt,name=writable,proto3" json:"writable,omitempty"` // configs only: each task may change its own copy
+	Writable    bool `protobuf:"varint,8,opt,name=writable,proto3" json:"writable,omitempty"` // configs only: each slot may change its own copy
 	// Configs only: the folder that path is in, if that is mounted as a whole. It then only has the files that name it.
 	Folder        string `protobuf:"bytes,9,opt,name=folder,proto3" json:"folder,omitempty"`
 	IsLink        bool   `protobuf:"varint,10,opt,name=is_link,json=isLink,proto3" json:"is_link,omitempty"`       // in a folder or a volume: a symbolic link, whose target is the content
@@ -4722,8 +4731,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x02on\x18\x03 \x03(\tR\x02on\x12\x16\n" +
 	"\x06format\x18\x04 \x01(\tR\x06format\x12\x1a\n" +
 	"\btemplate\x18\x05 \x01(\tR\btemplate\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xf9\n" +
-	"\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xbd\v\n" +
 	"\vServiceSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x1a\n" +
@@ -4752,7 +4760,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\rserve_unready\x18\x1b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\fserveUnready\x12)\n" +
 	"\vfixed_drain\x18# \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\n" +
 	"fixedDrain\x12:\n" +
-	"\arefresh\x18$ \x01(\v2\x16.orch.v1.RefreshPolicyB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\arefresh\x1a9\n" +
+	"\arefresh\x18$ \x01(\v2\x16.orch.v1.RefreshPolicyB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\arefresh\x12B\n" +
+	"\x16discards_image_volumes\x18% \x01(\bB\f\x88\xb5\x18\x0f\x90\xb5\x18\x01\x98\xb5\x18\x01R\x14discardsImageVolumes\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +

@@ -2252,11 +2252,13 @@ type Release struct {
 	ConfinedTo string  `protobuf:"bytes,18,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"`
 	Source     *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"` // unset: unknown
 	// How a rollback replaces tasks: policy | now | strategy. Empty: it is carried out like any other release.
-	Pace          string        `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
-	Regressions   []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"`                     // at most one for each service; they never change
-	Checkout      *Checkout     `protobuf:"bytes,22,opt,name=checkout,proto3" json:"checkout,omitempty"`                           // unset: unknown
-	Refresh       *Refresh      `protobuf:"bytes,23,opt,name=refresh,proto3" json:"refresh,omitempty"`                             // set if it only installs newer images
-	StartsStack   bool          `protobuf:"varint,24,opt,name=starts_stack,json=startsStack,proto3" json:"starts_stack,omitempty"` // the stack was stopped, and this release has started it
+	Pace        string        `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
+	Regressions []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"`                     // at most one for each service; they never change
+	Checkout    *Checkout     `protobuf:"bytes,22,opt,name=checkout,proto3" json:"checkout,omitempty"`                           // unset: unknown
+	Refresh     *Refresh      `protobuf:"bytes,23,opt,name=refresh,proto3" json:"refresh,omitempty"`                             // set if it only installs newer images
+	StartsStack bool          `protobuf:"varint,24,opt,name=starts_stack,json=startsStack,proto3" json:"starts_stack,omitempty"` // the stack was stopped, and this release has started it
+	// Names of volumes that a writer's new image may convert. Rollouts copy them first, as if their policies said so.
+	Snapshots     []string `protobuf:"bytes,25,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2457,6 +2459,13 @@ func (x *Release) GetStartsStack() bool {
 		return x.StartsStack
 	}
 	return false
+}
+
+func (x *Release) GetSnapshots() []string {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
 }
 
 // Checkout is where a playbook was deployed from, according to the client. It tells the next version of a project from
@@ -4410,7 +4419,9 @@ type TaskStatus struct {
 	// Set while it waits for a folder of its node that it only reads, as `message` says: the time when that began.
 	FolderMissingSince *timestamppb.Timestamp `protobuf:"bytes,30,opt,name=folder_missing_since,json=folderMissingSince,proto3" json:"folder_missing_since,omitempty"`
 	// The declared TCP ports that a task without a health check has opened while it started, sorted.
-	OpenPorts     []uint32 `protobuf:"varint,31,rep,packed,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
+	OpenPorts []uint32 `protobuf:"varint,31,rep,packed,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
+	// The paths of the writable configs that it, or an earlier task of its slot, has changed.
+	WrittenFiles  []string `protobuf:"bytes,32,rep,name=written_files,json=writtenFiles,proto3" json:"written_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4658,6 +4669,13 @@ func (x *TaskStatus) GetFolderMissingSince() *timestamppb.Timestamp {
 func (x *TaskStatus) GetOpenPorts() []uint32 {
 	if x != nil {
 		return x.OpenPorts
+	}
+	return nil
+}
+
+func (x *TaskStatus) GetWrittenFiles() []string {
+	if x != nil {
+		return x.WrittenFiles
 	}
 	return nil
 }
@@ -7453,7 +7471,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fself_healing\x18\v \x01(\bB\x04\x88\xb5\x18\x0fR\vselfHealing\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x87\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xab\b\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -7483,7 +7501,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vregressions\x18\x15 \x03(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\vregressions\x123\n" +
 	"\bcheckout\x18\x16 \x01(\v2\x11.orch.v1.CheckoutB\x04\x88\xb5\x18\x0eR\bcheckout\x120\n" +
 	"\arefresh\x18\x17 \x01(\v2\x10.orch.v1.RefreshB\x04\x88\xb5\x18\x0eR\arefresh\x12'\n" +
-	"\fstarts_stack\x18\x18 \x01(\bB\x04\x88\xb5\x18\x0fR\vstartsStack\x1a:\n" +
+	"\fstarts_stack\x18\x18 \x01(\bB\x04\x88\xb5\x18\x0fR\vstartsStack\x12\"\n" +
+	"\tsnapshots\x18\x19 \x03(\tB\x04\x88\xb5\x18\x0fR\tsnapshots\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x90\x02\n" +
@@ -7709,7 +7728,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x8f\f\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xbe\f\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -7754,7 +7773,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x13ignored_stop_signal\x18\x1d \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x11ignoredStopSignal\x12V\n" +
 	"\x14folder_missing_since\x18\x1e \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12folderMissingSince\x12'\n" +
 	"\n" +
-	"open_ports\x18\x1f \x03(\rB\b\x88\xb5\x18\x0f\x90\xb5\x18\x01R\topenPorts\"\xc5\x01\n" +
+	"open_ports\x18\x1f \x03(\rB\b\x88\xb5\x18\x0f\x90\xb5\x18\x01R\topenPorts\x12-\n" +
+	"\rwritten_files\x18  \x03(\tB\b\x88\xb5\x18\x0f\x90\xb5\x18\x01R\fwrittenFiles\"\xc5\x01\n" +
 	"\n" +
 	"StaleFiles\x12 \n" +
 	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +

@@ -24,6 +24,8 @@ const (
 	RiskOtherProject = "other-project"
 	RiskOtherEnv     = "other-env"
 	RiskSecondStack  = "second-stack"
+	RiskOldImage     = "old-image"
+	RiskNoSnapshot   = "no-snapshot"
 )
 
 // Availability of a node, set by operators: it gets tasks, gets no new ones, or is emptied.

@@ -26,7 +26,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 		examined:  "task ports depends_on labels routes alerts aliases network_names",
 		elsewhere: "mode replicas autoscale job update rollback", // CheckLimits; strategies' probes when they connect
 		harmless: "name placement restart reschedule_after at_most_one folder_copies compose_project serve_unready " +
-			"fixed_drain refresh",
+			"fixed_drain refresh discards_image_volumes",
 	},
 	"RefreshPolicy": {harmless: "hours min_age"}, // a refresh stays within the grants of the stack's last release
 	"AutoscaleSpec": {
