@@ -208,8 +208,8 @@ var configFunc = &Func{
 		{Name: "mode", Kind: intKind(0, 0o777), Default: "0o444", Doc: "Permissions of each file."},
 		onChangeParam,
 		{Name: "writable", Kind: boolKind, Default: "False",
-			Doc: "Let each task change its own copy, which is kept in the node's memory. Changes are lost when the " +
-				"task is replaced. The default mode is then 0o644."},
+			Doc: "Let each replica change its own copy. In a service's container, the changes outlast the task, " +
+				"and tie the replica to its node. The default mode is then 0o644."},
 		{Name: "whole", Kind: boolKind, Default: "False",
 			Doc: "Mount dir as one read-only folder, which hides what the image has at path. Otherwise its files " +
 				"are added to the image's."},

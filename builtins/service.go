@@ -24,10 +24,10 @@ var taskParams = []Param{
 			"one. An external network may then also be the one that another project creates."},
 	{Name: "mounts", Kind: list(kindOf("mount")), Default: "[]",
 		Doc: "Volumes, host paths and memory to mount: mount(), bind() and tmpfs()."},
-	{Name: "keep_image_volumes", Kind: boolKind, Default: "False",
-		Doc: "Give each replica a volume for every VOLUME of its images at which nothing is mounted, as Compose " +
-			"does, except for scratch paths such as /tmp. Tasks that get one stay on their nodes, and are updated " +
-			"stop-first. Otherwise that data is deleted with each task."},
+	{Name: "keep_image_volumes", Kind: boolKind, Default: "None",
+		Doc: "Give each replica a volume for every VOLUME of its images at which nothing is mounted, except for " +
+			"scratch paths such as /tmp. Tasks that get one stay on their nodes, and are updated stop-first. With " +
+			"False, that data is deleted with each task. None keeps it for a service, but not for a job."},
 	{Name: "secrets", Kind: list(kindOf("secret")), Default: "[]", Doc: "Secrets to provide to tasks as files."},
 	{Name: "configs", Kind: list(kindOf("config")), Default: "[]", Doc: "Configs to provide to tasks as files."},
 	{Name: "resources", Kind: kindOf("resources"), Default: "None",

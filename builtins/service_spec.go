@@ -95,6 +95,7 @@ func (c *call) setServiceFields(s *api.ServiceSpec) {
 	// A task that is only scaled away may drain for longer, unless the playbook sets drain. Any duration other than the
 	// default shows that it does, so FixedDrain is only needed for an explicit drain = "10s".
 	s.FixedDrain = c.has("drain") && t.Drain.AsDuration() == spec.DefaultDrain && s.Mode == api.ModeReplicated
+	s.DiscardsImageVolumes = c.has("keep_image_volumes") && !t.KeepImageVolumes && t.Runtime == api.RuntimeDocker
 	if s.Mode == api.ModeGlobal {
 		if c.has("replicas") {
 			c.errorf("replicas", "a global service runs one task on every node, so replicas can't be given")

@@ -53,8 +53,8 @@ func hostNames(stack *api.StackSpec) map[string][]string {
 	return namedBy
 }
 
-// hostInText matches the host in "redis://cache", "user@db" and "api:8080".
-var hostInText = lazyregexp.New(`(?:://|@)([a-z0-9-]+)|([a-z0-9-]+):[0-9]`)
+// hostInText matches the host in "redis://cache", "postgres://user:password@db", "user@db" and "api:8080".
+var hostInText = lazyregexp.New(`(?:://(?:[^/@]*@)?|@)([a-z0-9-]+)|([a-z0-9-]+):[0-9]`)
 
 // hostsIn returns the host names in a text, each once.
 func hostsIn(text string) (hosts []string) {

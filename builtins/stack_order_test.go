@@ -26,6 +26,7 @@ func TestAServiceWithoutClientsStopsFirst(t *testing.T) {
 		{"", `env = {"TO": a.host}`, start, start},
 		{"", `env = {"DB_HOST": "a"}`, start, start},
 		{"", `env = {"URL": "redis://me:pw@a/0"}`, start, start},
+		{"", `env = {"URL": "postgres://a:pw@db/a"}`, stop, stop},
 		{"", `command = ["--to", "a:80"]`, start, start},
 		{"", `configs = [config("c", content = "proxy_pass http://a;")]`, start, start},
 		{"", `env = {"QUEUE": "a", "URL": "http://a-2:80"}`, stop, stop},

@@ -33,7 +33,12 @@ func (n *Node) volumeSnapshot(ctx context.Context, o *api.BackupOrder, progress 
 	var w *api.BackupWork
 	switch run.Step {
 	case api.BackupCopy:
-		return &api.BackupWork{}, c.Warm(ctx)
+		// If the last pass would take too long, the task isn't stopped for it in vain.
+		c.MaxPass = run.Spec.GetMaxPause().AsDuration()
+		if err := c.Warm(ctx); !errors.Is(err, localcopy.ErrSlow) {
+			return &api.BackupWork{}, err
+		}
+		return nil, tooSlow(run)
 	case api.BackupLastPass:
 		w, err = n.volumeSnapshotStopped(ctx, run, row, c)
 	default:

@@ -41,6 +41,15 @@ type Task struct {
 	ImageRights *api.ImageRights // nil: it may run any image that the node has
 	// FilledFolders are its read-only folders that have had files on another node.
 	FilledFolders []*api.FilledFolder
+	// It starts with the data that the task InheritsFrom has in InheritedFolders, which are VOLUMEs of the image.
+	InheritsFrom     string
+	InheritedFolders []string
+}
+
+// HasFilesOfSlot reports whether a task has writable configs, whose changes the next task of its slot gets.
+func (t *Task) HasFilesOfSlot() bool {
+	isReplica := t.Slot != "" && !t.Job && !t.Console && !IsScratch(t.ID)
+	return isReplica && slices.ContainsFunc(t.Files, (*api.TaskFile).GetWritable)
 }
 
 // ServiceID returns the id of the task's service, such as "shop/web".

@@ -91,6 +91,7 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 		Spec: proto.CloneOf(as.Spec), Files: as.Files, Networks: as.Networks, Volumes: as.Volumes, Labels: as.Labels,
 		SecretEnv: as.SecretEnv, Job: as.Mode == api.ModeJob, Aliases: as.Aliases, Generations: as.Generations,
 		Secrets: as.SecretValues, Console: as.Console, ImageRights: as.ImageRights, FilledFolders: as.FilledFolders,
+		InheritsFrom: as.InheritsFrom, InheritedFolders: as.InheritedFolders,
 	}
 	w.resolve(t)
 	a := &actor{

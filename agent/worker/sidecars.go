@@ -143,6 +143,7 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 		as.Revision = wanted.ID
 		as.Files = wanted.Files
 		spec.KeepImageVolumes = t.Spec.KeepImageVolumes
+		as.InheritsFrom, as.InheritedFolders = t.InheritsFrom, t.InheritedFolders // it fills the volumes if it is first
 		// A sidecar that keeps failing its declared check is restarted. The check of its image only affects readiness.
 		if spec.GetHealth().GetType() != api.HealthNone {
 			spec.Liveness = spec.Health

@@ -20,6 +20,9 @@ func (a *actor) reportEnd(ctx context.Context, k task.Knowledge, seen task.Obser
 	if !a.sidecars.stop(ctx) {
 		return // the agent is shutting down
 	}
+	if seen.Phase == task.Exited {
+		_ = a.saveWrittenFiles() // what it has written as it ended; after a reboot, there is nothing to save
+	}
 	if state == api.TaskState_TASK_STATE_FAILED && a.hasEndedInCrash(ctx, seen) {
 		a.finish(state, "ended when its host or runtime crashed", seen) // its last output wouldn't explain that
 		return
@@ -117,6 +120,7 @@ func (a *actor) forget(ctx context.Context) bool {
 	a.w.mu.Lock()
 	a.forgotten = true
 	a.w.mu.Unlock()
+	a.removeWrittenFiles()
 	a.w.localChanges.Set()
 	return true
 }

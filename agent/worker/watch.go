@@ -66,6 +66,9 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	if finder := a.hiddenFilesFinder(); finder != nil {
 		m.Go(func() { a.reportHiddenFiles(during, finder) })
 	}
+	if a.t.HasFilesOfSlot() {
+		m.Go(func() { a.keepWrittenFiles(during) })
+	}
 	if a.sidecars != nil {
 		m.start(a.sidecars.supervise)
 	}

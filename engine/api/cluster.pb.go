@@ -5368,6 +5368,7 @@ type ScaleServiceRequest struct {
 	Also          map[string]int32       `protobuf:"bytes,3,rep,name=also,proto3" json:"also,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // replicas of other services of the stack, in the same release
 	Auto          bool                   `protobuf:"varint,4,opt,name=auto,proto3" json:"auto,omitempty"`                                                                           // instead of setting counts, let autoscale decide them again
 	RefuseAbsent  bool                   `protobuf:"varint,5,opt,name=refuse_absent,json=refuseAbsent,proto3" json:"refuse_absent,omitempty"`                                       // refuse new replicas that would wait for an absent node; older engines ignore this
+	Accept        []string               `protobuf:"bytes,6,rep,name=accept,proto3" json:"accept,omitempty"`                                                                        // names of risks, as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5435,6 +5436,13 @@ func (x *ScaleServiceRequest) GetRefuseAbsent() bool {
 		return x.RefuseAbsent
 	}
 	return false
+}
+
+func (x *ScaleServiceRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
 }
 
 type GetScalingRequest struct {
@@ -13179,13 +13187,14 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
 	"\x04pace\x18\x05 \x01(\tR\x04pace\x12\x18\n" +
 	"\asecrets\x18\x06 \x01(\bR\asecrets\x12!\n" +
-	"\fkeep_secrets\x18\a \x01(\bR\vkeepSecrets\"\xf9\x01\n" +
+	"\fkeep_secrets\x18\a \x01(\bR\vkeepSecrets\"\x91\x02\n" +
 	"\x13ScaleServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\x05R\breplicas\x12:\n" +
 	"\x04also\x18\x03 \x03(\v2&.orch.v1.ScaleServiceRequest.AlsoEntryR\x04also\x12\x12\n" +
 	"\x04auto\x18\x04 \x01(\bR\x04auto\x12#\n" +
-	"\rrefuse_absent\x18\x05 \x01(\bR\frefuseAbsent\x1a7\n" +
+	"\rrefuse_absent\x18\x05 \x01(\bR\frefuseAbsent\x12\x16\n" +
+	"\x06accept\x18\x06 \x03(\tR\x06accept\x1a7\n" +
 	"\tAlsoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"G\n" +

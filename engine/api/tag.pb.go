@@ -851,6 +851,7 @@ type RefreshStackRequest struct {
 	DryRun   bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // nothing is changed, and the response says what would be
 	// The images, with their digests, that a dry run has shown. If there are any, exactly these are installed.
 	Images        []string `protobuf:"bytes,4,rep,name=images,proto3" json:"images,omitempty"`
+	Accept        []string `protobuf:"bytes,5,rep,name=accept,proto3" json:"accept,omitempty"` // names of risks, as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -909,6 +910,13 @@ func (x *RefreshStackRequest) GetDryRun() bool {
 func (x *RefreshStackRequest) GetImages() []string {
 	if x != nil {
 		return x.Images
+	}
+	return nil
+}
+
+func (x *RefreshStackRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
 	}
 	return nil
 }
@@ -988,12 +996,13 @@ const file_engine_api_tag_proto_rawDesc = "" +
 	"\x06images\x18\x01 \x03(\v2\x16.orch.v1.ImageStandingR\x06images\"L\n" +
 	"\x13SetTagChecksRequest\x125\n" +
 	"\binterval\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\binterval\"\x16\n" +
-	"\x14SetTagChecksResponse\"x\n" +
+	"\x14SetTagChecksResponse\"\x90\x01\n" +
 	"\x13RefreshStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1a\n" +
 	"\bservices\x18\x02 \x03(\tR\bservices\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06images\x18\x04 \x03(\tR\x06imagesB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x06images\x18\x04 \x03(\tR\x06images\x12\x16\n" +
+	"\x06accept\x18\x05 \x03(\tR\x06acceptB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_tag_proto_rawDescOnce sync.Once

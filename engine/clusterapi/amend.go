@@ -141,7 +141,7 @@ func (s *Server) UpdateService(
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().Update(ctx, r.Msg.Service, r.Msg.Fields)
 	if err == nil && !isDryRun(r.Msg) {
-		err = draft.RefuseRisks(d.Risks(s.Store.View(), s.findDetachedData(ctx, d, withoutSizes), r.Msg.Accept))
+		err = draft.RefuseRisks(s.settleRisks(ctx, d, s.findDetachedData(ctx, d, withoutSizes), r.Msg.Accept))
 	}
 	if err == nil && !isDryRun(r.Msg) {
 		err = s.drafts().CheckPresence(ctx, d)

@@ -3,12 +3,9 @@ package clusterapi
 import (
 	"context"
 	"fmt"
-	"slices"
 
-	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/spec"
-	"orch/engine/volume"
 	"orch/internal/bytesize"
 	"orch/internal/prose"
 )
@@ -20,15 +17,12 @@ func (s *Server) noteDefaultBackups(ctx context.Context, d *draft.Draft) []strin
 	if len(rows) == 0 {
 		return nil
 	}
-	byNode := s.inspectVolumes(ctx, v, rows, withSizes)
+	held := s.inspectVolumes(ctx, v, rows, withSizes)
 	var copies []string
 	for _, row := range rows {
 		size := "size unknown"
-		i := slices.IndexFunc(byNode[row.NodeId], func(held *api.HostVolume) bool {
-			return volume.IdentityOfHeld(held) == volume.IdentityOf(row) && held.Size != nil
-		})
-		if i >= 0 {
-			size = bytesize.Format(*byNode[row.NodeId][i].Size)
+		if onDisk := held.copyOf(row); onDisk != nil && onDisk.Size != nil {
+			size = bytesize.Format(*onDisk.Size)
 		}
 		copies = append(copies, fmt.Sprintf("%s (%s on %s)", row.Name(), size, row.NodeName))
 	}

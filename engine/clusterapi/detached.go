@@ -44,21 +44,24 @@ func (s *Server) findDetachedData(ctx context.Context, d *draft.Draft, sizes siz
 	if len(suspected) == 0 || !v.Cluster().GetVolumesRecorded() {
 		return suspected
 	}
-	byNode := s.inspectVolumes(ctx, v, rows, sizes)
-	return d.Detached(v, func(row *api.Volume) *api.HostVolume {
-		for _, onDisk := range byNode[row.NodeId] {
-			if volume.IdentityOfHeld(onDisk) == volume.IdentityOf(row) {
-				return onDisk
-			}
-		}
-		return nil
-	})
+	return d.Detached(v, s.inspectVolumes(ctx, v, rows, sizes).copyOf)
 }
 
-// inspectVolumes returns the volumes on the nodes of some rows, by node id. It leaves out nodes that don't answer.
-func (s *Server) inspectVolumes(
-	ctx context.Context, v state.View, rows []*api.Volume, sizes sizing,
-) map[string][]*api.HostVolume {
+// heldVolumes are the volumes that nodes have reported, by node id.
+type heldVolumes map[string][]*api.HostVolume
+
+// copyOf returns what the node of a row has reported about it, or nil.
+func (held heldVolumes) copyOf(row *api.Volume) *api.HostVolume {
+	for _, onDisk := range held[row.NodeId] {
+		if volume.IdentityOfHeld(onDisk) == volume.IdentityOf(row) {
+			return onDisk
+		}
+	}
+	return nil
+}
+
+// inspectVolumes returns the volumes on the nodes of some rows. It leaves out nodes that don't answer.
+func (s *Server) inspectVolumes(ctx context.Context, v state.View, rows []*api.Volume, sizes sizing) heldVolumes {
 	timeout := inspectTimeout
 	if sizes == withSizes {
 		timeout = measureTimeout
@@ -71,7 +74,7 @@ func (s *Server) inspectVolumes(
 	if access.Check(v, ca.From(ctx), apiconnect.ClusterServiceApplyProcedure) == nil {
 		query.Candidates = candidatesAmong(rows)
 	}
-	byNode := map[string][]*api.HostVolume{}
+	byNode := heldVolumes{}
 	for _, reply := range askAll(ctx, s.Nodes, nodes, &api.Ask{What: &api.Ask_Volumes{Volumes: query}}) {
 		if reply.err == nil {
 			byNode[reply.node.Id] = reply.answer.GetVolumes()

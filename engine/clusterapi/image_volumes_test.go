@@ -10,7 +10,6 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -89,38 +88,6 @@ func TestVolumesOfImagesFollowTheirReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.keeps("/data")
-}
-
-func TestADeploymentWarnsThatBackupsLeaveOutAVolumeOfTheImage(t *testing.T) {
-	files := &api.BackupSpec{
-		Target: "offsite", Service: "db", Every: durationpb.New(time.Hour), Consistency: api.ConsistencyLive,
-		MaxPause: durationpb.New(time.Minute), Timeout: durationpb.New(time.Hour), Keep: &api.BackupKeep{Daily: 5},
-	}
-	for name, c := range map[string]struct {
-		target string
-		backup *api.BackupSpec
-		warns  bool
-	}{
-		"inside the mount": {"/data", files, true},
-		"at the mount":     {"/data/db", files, false},
-		"beside the mount": {"/data/d", files, false},
-		"without a backup": {"/data", nil, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			d := newDesk(t)
-			require.NoError(t, d.world.AddTarget("offsite", time.Hour))
-			d.publish("db:1", "/data/db")
-			d.declare(api.PullMissing, "db:1")
-			d.stack.Volumes = []*api.VolumeSpec{{Name: "data", Backup: proto.CloneOf(c.backup)}}
-			task := d.stack.Services[0].Task
-			task.KeepImageVolumes = true
-			task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "data", Target: c.target}}
-
-			warnings := strings.Join(d.apply(&api.ApplyRequest{}).Warnings, "\n")
-			want := `the backups of volume "data" leave out what db writes to /data/db`
-			require.Equal(t, c.warns, strings.Contains(warnings, want), warnings)
-		})
-	}
 }
 
 func TestLookingUpImages(t *testing.T) {
@@ -228,28 +195,22 @@ func TestAScratchPathKeepsItsVolumeUntilItIsGivenUp(t *testing.T) {
 	d.setAgent(api.CommandSet)
 	r := d.keeping("web:1")
 	require.False(t, r.Changed)
-	require.Contains(t, fmt.Sprint(r.Warnings), "keep_image_volumes = False")
 	d.keeping("web:2")
 	d.keeps("/tmp")
 	d.declare(api.PullMissing, "web:2")
+	d.stack.Services[0].DiscardsImageVolumes = true
 	require.Empty(t, d.apply(&api.ApplyRequest{}).Detached)
 	d.keeps()
 }
 
 func TestOnlyAWrittenVolumeOfAnImageIsAskedAbout(t *testing.T) {
 	for _, isUnwritten := range []bool{true, false} {
-		d := newDesk(t)
+		d := withDataInContainer(t)
 		d.isUnwritten = isUnwritten
-		d.publish("db:1", "/data")
 		d.declare(api.PullMissing, "db:1")
-		d.apply(&api.ApplyRequest{})
-		require.NoError(t, d.world.Advance(time.Minute))
-		task := proto.CloneOf(d.View().Task("s/db.1#1"))
-		task.Status.ImageVolumes = []string{"/data"}
-		_, err := d.world.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
-			Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{task.Status}}},
-		}}})
-		require.NoError(t, err)
-		require.Equal(t, isUnwritten, len(d.keeping("db:1").Detached) == 0)
+		d.stack.Volumes = []*api.VolumeSpec{{Name: "own"}}
+		d.stack.Services[0].Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "own", Target: "/data"}}
+		r := d.apply(&api.ApplyRequest{Accept: []string{api.RiskEmptyData}})
+		require.Equal(t, isUnwritten, len(r.Detached) == 0)
 	}
 }

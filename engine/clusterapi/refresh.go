@@ -18,6 +18,9 @@ func (s *Server) RefreshStack(
 	if err == nil && !r.Msg.DryRun && len(d.Images) > 0 {
 		err = s.drafts().CheckPresence(ctx, d)
 	}
+	if err == nil && !r.Msg.DryRun {
+		err = draft.RefuseRisks(s.settleRisks(ctx, d, nil, r.Msg.Accept))
+	}
 	if err != nil {
 		return nil, s.draftError(err)
 	}

@@ -57,7 +57,7 @@ func (s *Server) Apply(
 	}
 	reverts := d.Reverts(s.Store.View(), time.Now())
 	detached := s.findDetachedData(ctx, d, withSizes)
-	risks := d.Risks(s.Store.View(), detached, accepted)
+	risks := s.settleRisks(ctx, d, detached, accepted)
 	// With Confirm, the client wants to ask the operator, and sends the request again once that agrees.
 	asksAboutReverts := len(reverts) > 0 && r.Msg.PlanHash == "" // a saved plan has shown them
 	if r.Msg.Confirm && (asksAboutReverts || len(risks) > 0) {

@@ -49,6 +49,9 @@ func (s *Server) ScaleService(
 		if err == nil && r.Msg.RefuseAbsent {
 			err = s.drafts().CheckNewReplicas(ctx, d)
 		}
+		if err == nil {
+			err = draft.RefuseRisks(d.Risks(v, d.DetachedFiles(v), r.Msg.Accept))
+		}
 		if err != nil {
 			return nil, s.draftError(err)
 		}

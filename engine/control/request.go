@@ -21,11 +21,14 @@ func (p *planner) request(pl servicePlan, t *api.Task) (r schedule.Request, home
 		p.heedPreviousAttempt(&r)
 	}
 
-	// The first of these to tie the task to a node wins: its data, its anchor, and the source of an operation. Only
-	// the task that an operation has prepared goes to its target in any case.
+	// The first of these to tie the task to a node wins: its volumes, what it inherits, its anchor, and the source of
+	// an operation. Only the task that an operation has prepared goes to its target in any case.
 	home = p.homeOf(r)
 	if home != nil {
 		p.sendToData(&r, home)
+	}
+	if !r.IsTied() {
+		p.sendToInheritance(&r)
 	}
 	if anchor := pl.plan.Near[t.SlotId]; anchor.Node != "" && !r.IsTied() {
 		r.TieTo(anchor.Node, phrase.Quote(anchor.Slot))

@@ -82,6 +82,9 @@ func (b builder) fullAssignment(t *api.Task) *api.Assignment {
 	b.addNetworks(as, svc, t)
 	b.addVolumes(as, svc, names)
 	b.addFilledFolders(as, t)
+	if folders := b.view.InheritedFolders(t); folders.From != nil && folders.From.NodeId == t.NodeId {
+		as.InheritsFrom, as.InheritedFolders = folders.From.Id, folders.Paths
+	}
 	return as
 }
 

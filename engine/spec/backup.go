@@ -20,11 +20,43 @@ const shortestBackupInterval = time.Minute
 // DefaultVerifyEvery returns how often backups with a job are verified, unless the playbook says otherwise.
 func DefaultVerifyEvery() *durationpb.Duration { return durationpb.New(7 * 24 * time.Hour) }
 
-// MayGetDefaultBackup reports whether a volume is backed up although it declares no backup, if its cluster has a
-// target. A replica isn't, as the files of one member may be of no use without those of its peers.
+// MayGetDefaultBackup reports whether a volume that declares no backup gets one, if its cluster has a target.
 func MayGetDefaultBackup(stack *api.StackSpec, v *api.VolumeSpec) bool {
-	isPreview := stack.Ttl != nil
-	return !v.NoBackup && !v.Replica && !isPreview && whyNotCopyable(v) == ""
+	if isPreview := stack.Ttl != nil; isPreview || v.NoBackup {
+		return false
+	}
+	if v.Replica {
+		return false // the files of one member may be useless without its peers
+	}
+	return whyNotCopyable(v) == ""
+}
+
+// DefaultSnapshots returns the volumes that are copied before a service gets a new image: those that it writes to, and
+// that are worth a backup by default.
+func DefaultSnapshots(stack *api.StackSpec, svc *api.ServiceSpec) (names []string) {
+	for _, name := range writtenVolumes(svc) {
+		vol := DeclaredVolume(stack, name)
+		// A history only grows, so it would no longer fit data that has gone back.
+		hasHistory := slices.ContainsFunc(Histories(stack), func(h History) bool {
+			return h.Volume == name || MayName(name, h.Of)
+		})
+		isDeclared := slices.Contains(svc.Update.GetSnapshot(), name)
+		if vol != nil && !isDeclared && !hasHistory && MayGetDefaultBackup(stack, vol) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Snapshots returns the volumes that the rollout of a service copies in a release.
+func Snapshots(r *api.Release, svc *api.ServiceSpec) []string {
+	names := slices.Clip(svc.GetUpdate().GetSnapshot())
+	for _, name := range r.GetSnapshots() {
+		if svc != nil && writesTo(svc.Task, name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // DefaultBackup returns backup(target) for a volume of a stack, or nil if no service mounts that.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -72,3 +73,18 @@ func isFixedInFolder(f *api.FileRef) bool {
 
 // IsInner reports whether a path is clean and relative, and names something inside the folder that it starts from.
 func IsInner(name string) bool { return fs.ValidPath(name) && name != "." }
+
+// HasWritableConfig reports whether a task, which may be nil, may change any of its configs.
+func HasWritableConfig(t *api.TaskSpec) bool {
+	return slices.ContainsFunc(t.GetConfigs(), (*api.FileRef).GetWritable)
+}
+
+// WritableConfigAt returns the writable config that a task, which may be nil, has at a path; or nil.
+func WritableConfigAt(t *api.TaskSpec, path string) *api.FileRef {
+	for _, ref := range t.GetConfigs() {
+		if ref.Writable && cmp.Or(ref.Path, "/"+ref.Name) == path {
+			return ref
+		}
+	}
+	return nil
+}

@@ -107,19 +107,3 @@ func imageVolumeName(svc *api.ServiceSpec, target string) string {
 	}
 	return name + "-" + api.TaskPlaceholder("slot")
 }
-
-// UnmountedDataHint returns a hint about the paths where an image keeps data and its service mounts nothing, or "" if
-// they are scratch paths or a Compose file has asked for that. stack may be nil.
-func UnmountedDataHint(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
-	paths = slices.DeleteFunc(slices.Clone(paths), api.IsScratchPath)
-	// A Compose service gets volumes for such paths, unless its Compose file has turned that off.
-	if len(paths) == 0 || HasComposeSemantics(svc) {
-		return ""
-	}
-	advice := ": mount a volume there, or tmpfs() if it may be lost"
-	if HasYAMLOrigin(stack) {
-		advice = ", as an earlier version of orch deployed it; the next change of the service's image or environment " +
-			"gives it a volume, and asks before it deletes the present data"
-	}
-	return fmt.Sprintf("its image's data in %s is deleted with each task%s", strings.Join(paths, " and "), advice)
-}

@@ -87,7 +87,7 @@ func (w *writer) addRollout(d declaredService, from releasedSpec) (id string) {
 		To: d.spec, ToVersion: d.version, Release: d.release.Number,
 		Policy: w.updatePolicy(d), BundleHash: d.release.BundleHash, ParamsJson: d.release.ParamsJson, ApiVersion: 1,
 	}
-	if len(d.spec.Update.GetSnapshot()) > 0 {
+	if len(rollout.Policy.GetSnapshot()) > 0 {
 		rollout.ApiVersion = 2 // engines that don't know snapshots must refuse it; see rollout.APIVersion
 	}
 	if pace := PaceOf(d.release, d.spec.Name); skipsStrategy(pace) {

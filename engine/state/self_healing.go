@@ -27,7 +27,8 @@ func HasTurnedUnready(t *api.Task) bool {
 	return isRunning && !status.Ready && status.UnreadySince != nil && status.UnobservedSince == nil
 }
 
-// HoldsData reports whether a task writes to a volume or a host's folder, or has data that is deleted with it.
+// HoldsData reports whether a task writes to a volume or a host's folder, or has data in its container or configs.
 func (v View) HoldsData(t *api.Task) bool {
-	return len(t.Status.GetImageVolumes()) > 0 || spec.HasData(v.Version(t.ServiceId, t.Version).GetTask())
+	hasOwnData := len(t.Status.GetImageVolumes()) > 0 || len(t.Status.GetWrittenFiles()) > 0
+	return hasOwnData || spec.HasData(v.Version(t.ServiceId, t.Version).GetTask())
 }

@@ -17,15 +17,18 @@ const TrialSet = 15
 
 // updatePolicy returns the policy with which a release updates a service.
 func (w *writer) updatePolicy(d declaredService) *api.RolloutPolicy {
-	declared := d.spec.Update
-	if declared == nil || !spec.HasDefaultStrategy(declared) {
-		return declared
+	p := d.spec.Update
+	if p == nil {
+		return nil
 	}
-	if w.set < TrialSet || !spec.HasAutomatic(w.Bundle(d.release.BundleHash)) {
-		return declared
+	if snapshots := spec.Snapshots(d.release, d.spec); len(snapshots) > len(p.Snapshot) {
+		p = proto.CloneOf(p)
+		p.Snapshot = snapshots
 	}
-	p := proto.CloneOf(declared)
-	p.Strategy = spec.Automatic
+	if spec.HasDefaultStrategy(p) && w.set >= TrialSet && spec.HasAutomatic(w.Bundle(d.release.BundleHash)) {
+		p = proto.CloneOf(p)
+		p.Strategy = spec.Automatic
+	}
 	return p
 }
 

@@ -8,7 +8,6 @@ import (
 // addConfigs mounts a file or a folder of the project as configs.
 func (im *importer) addConfigs(s *service, d *store, m mounted) {
 	found := im.onDisk(d)
-	im.noteWritableFile(m, found)
 	var c *call
 	if found.Dir {
 		c = im.folderConfig(s, d, m)
@@ -44,12 +43,4 @@ func inBundle(file string) string {
 		parts[i] = "_parent"
 	}
 	return strings.Join(parts, "/")
-}
-
-// noteWritableFile warns of a single file that tasks may write to.
-func (im *importer) noteWritableFile(m mounted, found *Found) {
-	if !m.readOnly && !found.Dir {
-		im.note(m.at, "each task gets its own copy of %s, and what it writes there is lost when it is replaced: "+
-			"add :ro if nothing writes to it, or else mount a folder that has the file", m.value)
-	}
 }

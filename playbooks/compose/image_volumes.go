@@ -19,7 +19,11 @@ func (im *importer) checkKeepKey(path []string, m map[string]any) {
 
 // keepImageVolumes gives a service volumes for the VOLUMEs of its image, whose data Compose keeps, too.
 func (im *importer) keepImageVolumes(s *service) {
-	if !s.isSidecar() && s.keys[keepKey] != false {
-		s.args["keep_image_volumes"] = word("True")
+	if s.isSidecar() {
+		return
+	}
+	s.args["keep_image_volumes"] = word("True")
+	if s.keys[keepKey] == false {
+		s.args["keep_image_volumes"] = word("False")
 	}
 }

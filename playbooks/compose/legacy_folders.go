@@ -59,7 +59,6 @@ func (l *legacy) addConfigs(s *service, d *store, m mounted) {
 		}
 		l.addReleasedConfigs(s, m, found)
 	case l.isReleased(s):
-		l.noteWritableFile(m, found)
 		if effect := releasedDifference(m, found); effect != "" {
 			l.noteDeferred(m.at, effect, untilServiceChanges)
 		}

@@ -39,7 +39,11 @@ def automatic(
     tolerates_failures = max_failure_ratio > 0 or on_failure == "continue"
     has_delay = bool(time.parse_duration(delay))
     has_pace = parallelism != None or has_delay or tolerates_failures
-    room = 0 if has_pace or r.replicas == 1 else r.room()
+
+    # The room also tells the engine whether replaced tasks may finish their downloads while the next batch starts.
+    room = r.room() if r.replicas > 1 else 0
+    if has_pace:
+        room = 0
     size = room or len(r.batches(parallelism or 1)[0])
 
     # A batch that starts first keeps its old tasks until all of it is healthy.

@@ -28,6 +28,8 @@ type Copy struct {
 	// Durable makes Finish and Take return only when the copy is on disk. That is no part of Take's pause.
 	Durable  bool
 	Progress func(done, size uint64) // may be nil
+	// MaxPass, unless it is 0, makes Warm fail with ErrSlow if its passes don't get shorter than that.
+	MaxPass time.Duration
 
 	store *Store // that keeps it for backups, or nil
 }
@@ -64,13 +66,23 @@ func (c Copy) Warm(ctx context.Context) error {
 			stats, err = c.run(ctx, j, nil)
 		}
 		took := time.Since(began)
-		if err != nil || !isWorthRepeating(stats, took, before) {
+		if err != nil {
 			return err
 		}
+		isLast := !isWorthRepeating(stats, took, before)
 		before = took
+		if isLast {
+			break
+		}
+	}
+	if c.MaxPass > 0 && before > c.MaxPass {
+		return ErrSlow
 	}
 	return nil
 }
+
+// ErrSlow says that tasks change their files faster than a last pass could copy them in time.
+var ErrSlow = errors.New("the passes don't get short enough")
 
 // Finish runs the last pass. It fails if anything writes to From meanwhile.
 func (c Copy) Finish(ctx context.Context) (Stats, error) {

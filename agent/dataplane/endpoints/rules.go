@@ -27,9 +27,10 @@ func (t *table) httpRoutes(
 		s := t.services[id]
 		for _, r := range s.Routes {
 			targets := t.targets(byService[id], &api.PortSpec{Target: r.Port}, node, local)
+			draining := t.drainingTargets(byService[id], &api.PortSpec{Target: r.Port}, node, local)
 			for _, row := range t.routesOf(s, r, targets) {
-				if row.Rule.Assets != "" {
-					row.DrainingTargets = t.drainingTargets(byService[id], &api.PortSpec{Target: r.Port}, node, local)
+				if row.Targets != nil {
+					row.DrainingTargets = draining
 				}
 				row.AuthTargets = t.authTargets(row.Rule, byService, node, local)
 				row.Autoscaled = autoscaled(s)

@@ -18,7 +18,7 @@ import (
 // maxSearchAttempts is how many further tasks may get a request for an asset.
 const maxSearchAttempts = 3
 
-// searchAfterSwitch is for how long any path is searched for once the new version has all requests.
+// searchAfterSwitch is for how long any path is searched for once a single version has all requests.
 const searchAfterSwitch = 10 * time.Second
 
 // assetRequest is a request's part in the search. The zero value is a request for something else.
@@ -188,27 +188,46 @@ func (b *backend) pickForSearch(s *search) (best *api.Target) {
 
 // setAssetTargets decides whom a route's searches may ask, and until when; b.mu is held.
 func (b *backend) setAssetTargets(r *api.Route) {
-	b.assetTargets = assetTargetsOf(r)
+	isSwitched := false
+	if r.Rule.GetAssets() != "" {
+		b.assetTargets = slices.Concat(r.Targets, r.DrainingTargets)
+	} else {
+		b.assetTargets, isSwitched = targetsWithClients(r, b.assetTargets)
+	}
 	b.hasVersions.Store(hasSeveralVersions(b.assetTargets))
 	// Old tasks may stand by for hours, and mustn't serve every page that the new version has removed meanwhile.
-	isStandingBy := r.Rule.GetAssets() == "" && r.Steered && r.NewPercent == 100
-	if !isStandingBy {
+	if !isSwitched || !b.hasVersions.Load() {
 		b.searchesEnd = time.Time{}
 	} else if b.searchesEnd.IsZero() {
 		b.searchesEnd = time.Now().Add(searchAfterSwitch)
 	}
 }
 
-// assetTargetsOf returns the targets that a route's searches may ask.
-func assetTargetsOf(r *api.Route) []*api.Target {
-	if r.Rule.GetAssets() != "" {
-		return slices.Concat(r.Targets, r.DrainingTargets)
+// targetsWithClients returns the targets of a route that get clients, and those of an earlier result that still run.
+// Any path may be searched for, so a version that has had no clients must not give its pages away. isSwitched says that
+// a single version gets them now.
+func targetsWithClients(r *api.Route, earlier []*api.Target) (all []*api.Target, isSwitched bool) {
+	hadClients := map[string]bool{}
+	for _, t := range earlier {
+		hadClients[t.Version] = true
 	}
-	// Any path may be searched for, so a version that gets no clients must not give its pages away.
-	if r.Steered && r.NewPercent == 0 {
-		return nil
+	var serving []*api.Target
+	for _, t := range r.Targets {
+		isWithheld := r.Steered && r.NewPercent == 0 && t.Fresh
+		isStandingBy := r.Steered && r.NewPercent == 100 && !t.Fresh
+		if !isWithheld && !isStandingBy {
+			serving = append(serving, t)
+		}
+		if !isWithheld || hadClients[t.Version] {
+			all = append(all, t)
+		}
 	}
-	return r.Targets
+	for _, t := range r.DrainingTargets {
+		if hadClients[t.Version] {
+			all = append(all, t)
+		}
+	}
+	return all, !hasSeveralVersions(serving)
 }
 
 func hasSeveralVersions(targets []*api.Target) bool {

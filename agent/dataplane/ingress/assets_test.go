@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/agent/dataplane/accesslog"
 	"orch/engine/api"
@@ -164,4 +165,18 @@ func TestVainSearchesAreLimitedPerClientAndInTotal(t *testing.T) {
 		<-time.After(vainSearchWindow)
 		require.True(t, v.allows("scanner"))
 	})
+}
+
+func TestAWithdrawnVersionIsOnlyAskedIfItHasHadClients(t *testing.T) {
+	for percent, want := range map[uint32]string{0: "404 not in old", 50: "200 script of new"} {
+		var route *api.Route
+		s := newUpdatedSite(t, false, false, func(_ *updatedSite, r *api.Route) {
+			r.Rule.Assets, r.NewPercent, route = "", percent, r
+		})
+		rolledBack := proto.CloneOf(route)
+		rolledBack.Targets, rolledBack.DrainingTargets = []*api.Target{s.old}, []*api.Target{s.new}
+		rolledBack.Steered = false
+		s.publisher.Publish([]*api.Route{rolledBack})
+		s.get("/shop/new.js", want)
+	}
 }

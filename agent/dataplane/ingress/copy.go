@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -25,15 +26,22 @@ const (
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }}
 
 // copyBothWays copies in both directions, and counts the bytes to each side. It passes on the end of each direction, so
-// that half-closed connections work. tap may be nil, and must be safe for concurrent use.
-func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap pump.Tap) {
+// that half-closed connections work. tap may be nil, and must be safe for concurrent use. If it diverts a read,
+// copyBothWays returns that, and leaves the client's connection open.
+func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap pump.Tap) (diverted []byte) {
 	var both sync.WaitGroup
+	tapped := &tappedPair{tap: tap}
 	oneWay := func(to, from net.Conn, sender pump.Peer, count *byteCounter) {
 		writer := to
 		if tap != nil {
-			writer = tappedConn{to, tap, sender}
+			writer = tappedConn{to, tapped, sender}
 		}
-		if err := copyConn(writer, from, count); err != nil {
+		err := copyConn(writer, from, count)
+		if tapped.end(sender, err) {
+			server.Close()
+			return
+		}
+		if err != nil {
 			// If the task's node has gone, the client must not take that for the task's own end of the stream.
 			if relayed, ok := server.(interface{ IsLost() bool }); ok && relayed.IsLost() {
 				resetOnClose(client)
@@ -42,9 +50,6 @@ func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap 
 			from.Close()
 			return
 		}
-		if tap != nil {
-			tap.End(sender)
-		}
 		if half, ok := to.(interface{ CloseWrite() error }); ok {
 			half.CloseWrite()
 		}
@@ -52,17 +57,51 @@ func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap 
 	both.Go(func() { oneWay(client, server, pump.FromServer, toClient) })
 	oneWay(server, client, pump.FromClient, toServer)
 	both.Wait()
+	return tapped.diverted
+}
+
+// tappedPair keeps a client from being diverted after the other direction has ended its connection.
+type tappedPair struct {
+	tap pump.Tap // may be nil
+
+	mu       sync.Mutex
+	hasEnded bool
+	diverted []byte
+}
+
+// end notes that one direction has ended with an error or nil, and reports whether the client was diverted.
+func (p *tappedPair) end(sender pump.Peer, err error) (isDiverted bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hasEnded = true
+	if p.tap != nil && err == nil && p.diverted == nil {
+		p.tap.End(sender)
+	}
+	return p.diverted != nil
+}
+
+// divert reports whether the tap takes a read from the client.
+func (p *tappedPair) divert(read []byte) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.hasEnded && p.tap.Diverts(read) {
+		p.diverted = bytes.Clone(read)
+	}
+	return p.diverted != nil
 }
 
 // tappedConn shows a tap what a peer sends to a connection.
 type tappedConn struct {
 	net.Conn
-	tap    pump.Tap
+	pair   *tappedPair
 	sender pump.Peer
 }
 
 func (c tappedConn) Write(b []byte) (int, error) {
-	c.tap.Read(c.sender, b, len(b))
+	if c.sender == pump.FromClient && c.pair.divert(b) {
+		return 0, net.ErrClosed
+	}
+	c.pair.tap.Read(c.sender, b, len(b))
 	return c.Conn.Write(b)
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -130,4 +131,64 @@ func TestADrainAwaitsTheRequestsThatHadBegunOnATCPPort(t *testing.T) {
 			require.Zero(t, awaited(), "it has begun during the drain")
 		})
 	}
+}
+
+func TestAKeptConnectionLeavesADrainingTask(t *testing.T) {
+	there := newOtherNode(t)
+	for name, reach := range map[string]func(*api.Target) *api.Target{"directly": directly, "relayed": there.target} {
+		t.Run(name, func(t *testing.T) {
+			p := start(t)
+			p.Dial = there.dial
+			task := func(version string) *api.Target {
+				return served(t, version, false, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					body, _ := io.ReadAll(r.Body)
+					_, _ = io.WriteString(w, version+" got "+string(body))
+				}))
+			}
+			old := task("old")
+			at := publishTCP(t, p, old, reach)
+			c, err := net.Dial("tcp", at)
+			require.NoError(t, err)
+			defer c.Close()
+			in := bufio.NewReader(c)
+			post := func(text string) string {
+				request, err := http.NewRequest(http.MethodPost, "http://a/", strings.NewReader(text))
+				require.NoError(t, err)
+				require.NoError(t, request.Write(c))
+				response, err := http.ReadResponse(in, request)
+				require.NoError(t, err)
+				body, err := io.ReadAll(response.Body)
+				require.NoError(t, err)
+				return string(body)
+			}
+			require.Equal(t, "old got 1", post("1"))
+			require.Empty(t, p.IdleConnections())
+
+			draining := map[string]bool{reach(old).TaskId: true}
+			next := on(at, task("new"))
+			next.Service = "s/web"
+			p.Publish([]*api.Route{next})
+			require.Empty(t, p.AwaitRequests(draining))
+			require.Equal(t, p.InFlight(draining), p.IdleConnections())
+			require.Len(t, p.IdleConnections(), 1)
+
+			require.Equal(t, "new got 2", post("2"))
+			require.Equal(t, "new got 3", post("3"))
+			require.Eventually(t, func() bool { return len(p.InFlight(draining)) == 0 }, time.Minute, time.Millisecond)
+		})
+	}
+}
+
+func TestAConnectionWithPipelinedRequestsStays(t *testing.T) {
+	p := start(t)
+	task := served(t, "v", false, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	c, err := net.Dial("tcp", publishTCP(t, p, task, directly))
+	require.NoError(t, err)
+	defer c.Close()
+	_, err = io.WriteString(c, strings.Repeat("GET / HTTP/1.1\r\nHost: a\r\n\r\n", 2))
+	require.NoError(t, err)
+	_, err = http.ReadResponse(bufio.NewReader(c), nil)
+	require.NoError(t, err)
+	p.AwaitRequests(map[string]bool{task.TaskId: true})
+	require.Empty(t, p.IdleConnections())
 }

@@ -16,6 +16,8 @@ type tcpTransfer struct {
 	drain  transferDrain
 	head   []byte  // the start of a response whose head takes several reads
 	body   framing // its length is what is left
+
+	isUnclear bool // a response may be missing, as when the client pipelines its requests
 }
 
 type transferStage uint8
@@ -43,6 +45,7 @@ func (s *sniffer) beginTransfer(request []byte) {
 		s.call.backend.sniffers.Store(s, nil)
 	}
 	s.endTransfer()
+	t.isUnclear = t.isUnclear || bytes.Count(request, []byte(" HTTP/1.1\r\n")) > 1
 	t.stage = awaitsHead
 	t.toHead = bytes.HasPrefix(request, []byte("HEAD "))
 }
@@ -50,6 +53,9 @@ func (s *sniffer) beginTransfer(request []byte) {
 // followResponse takes one read from the task, whose data is nil if it was spliced; s.mu is held.
 func (s *sniffer) followResponse(data []byte, size int) {
 	t := &s.transfer
+	if t.stage == transferEnded {
+		t.isUnclear = true
+	}
 	for t.stage == awaitsHead {
 		if len(t.head) > 0 {
 			data = append(t.head, data...)
@@ -63,6 +69,7 @@ func (s *sniffer) followResponse(data []byte, size int) {
 		t.head = nil
 		var head response
 		if end == 0 || head.parse(data[:end], t.toHead) != "" {
+			t.isUnclear = true
 			s.endTransfer()
 			return
 		}

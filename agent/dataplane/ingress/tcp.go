@@ -32,7 +32,7 @@ func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Rout
 		return pump.Route{}
 	}
 	f.work.Add(1)
-	c := &tcpCall{ctx: conns, backend: f.backend, work: f.work, start: time.Now()}
+	c := &tcpCall{ctx: conns, backend: f.backend, work: f.work, from: client.From, start: time.Now()}
 	c.target = f.pick(&c.retries)
 	c.visit = f.meter.Load().arrive()
 	c.sniffer = &sniffer{call: c}
@@ -59,6 +59,7 @@ type tcpCall struct {
 	ctx     context.Context
 	backend *backend
 	work    *sync.WaitGroup
+	from    netip.AddrPort  // unset for a TLS connection that is passed through
 	target  *api.Target     // that is reserved for it; nil: none
 	start   time.Time       // when the client has arrived
 	tenure  context.Context // of the target, see tenureOf
@@ -105,7 +106,12 @@ func (c *tcpCall) Divert(client *pump.Conn, read []byte, err error) {
 		c.retries.addFailure(c.target, unreachable(c.target, err))
 		c.release()
 	}
-	go c.serve(client, client.RemoteAddr(), func(task net.Conn) (err error) {
+	c.serveAfter(client, read)
+}
+
+// serveAfter serves a client in the background, from which some bytes may have been read already.
+func (c *tcpCall) serveAfter(client net.Conn, read []byte) {
+	go c.serve(client, net.TCPAddrFromAddrPort(c.from), func(task net.Conn) (err error) {
 		if len(read) > 0 {
 			c.sniffer.Read(pump.FromClient, read, len(read))
 			_, err = task.Write(read)
@@ -127,12 +133,17 @@ func (f *frontend) passThrough(
 // serve connects the client to a task, and leaves both to the pump if it can take them.
 func (c *tcpCall) serve(client net.Conn, from net.Addr, start func(task net.Conn) error) {
 	joined := false
+	var diverted []byte
 	defer func() {
+		if diverted != nil {
+			c.sniffer.Divert(client, diverted)
+		} else {
+			client.Close() // this is harmless after a join, as the pump has its own descriptors
+		}
 		if !joined {
-			c.Ended() // last: both connections are closed by now
+			c.Ended()
 		}
 	}()
-	defer client.Close() // this is harmless after a join, as the pump has its own descriptors
 	defer context.AfterFunc(c.ctx, func() { client.Close() })()
 	server := c.connect(addrPort(from).Addr())
 	if server == nil {
@@ -163,7 +174,7 @@ func (c *tcpCall) serve(client net.Conn, from net.Addr, start func(task net.Conn
 		joined = c.backend.join(client, server, nil, nil, tap, c.Ended)
 	}
 	if !joined {
-		copyBothWays(client, server, nil, nil, tap)
+		diverted = copyBothWays(client, server, nil, nil, tap)
 	}
 }
 

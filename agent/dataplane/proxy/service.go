@@ -60,6 +60,13 @@ func (s service) InFlight(
 		wanted[t] = true
 	}
 	counts := &api.InFlightResponse{Tasks: s.p.ports.InFlight(wanted), Requests: s.p.ports.AwaitRequests(wanted)}
+	for task, idle := range s.p.ports.IdleConnections() {
+		if counts.Tasks[task] > idle {
+			counts.Tasks[task] -= idle
+		} else {
+			delete(counts.Tasks, task)
+		}
+	}
 	return connect.NewResponse(counts), nil
 }
 

@@ -123,14 +123,16 @@ func (s *side) ready(events uint32) {
 	if err == nil && events&(unix.EPOLLOUT|broken) != 0 && s.hasUnsent() {
 		err = s.catchUp()
 	}
-	if err != nil {
-		if s.peer.canRead() { // a peer that has reset its connection may have said why
-			_ = s.peer.forward(false)
-		}
-		s.pair.close()
+	if err == nil {
+		s.pair.watch()
 		return
 	}
-	s.pair.watch()
+	if err != errDiverted && s.peer.canRead() { // a peer that has reset its connection may have said why
+		err = s.peer.forward(false)
+	}
+	if err != errDiverted {
+		s.pair.close()
+	}
 }
 
 // forward reads once, and writes that to the peer. ending says that the end of the stream has arrived.
@@ -162,6 +164,9 @@ func (s *side) forward(ending bool) error {
 		s.eof = more == 0 && err == nil
 	}
 	if n > 0 {
+		if err := s.divertToTap(buffer[:n]); err != nil {
+			return err
+		}
 		s.showTap(buffer[:n], n)
 	}
 	if s.eof && s.pair.tap != nil {

@@ -1,5 +1,11 @@
 package pump
 
+import (
+	"bytes"
+	"errors"
+	"net"
+)
+
 // Peer is one end of a pair.
 type Peer uint8
 
@@ -17,6 +23,30 @@ type Tap interface {
 	Read(from Peer, data []byte, size int) (wantsMore bool)
 	// End is called when a peer has ended its stream.
 	End(from Peer)
+	// Diverts reports whether a read from the client is meant for another server. If so, it isn't passed to Read.
+	Diverts(data []byte) bool
+	// Divert then hands over the client's connection with that read, just before the pair ends.
+	Divert(client net.Conn, read []byte)
+}
+
+// errDiverted says that a pair has ended, because its tap has taken the client.
+var errDiverted = errors.New("the client was diverted")
+
+// divertToTap ends the pair if its tap wants the client after a read from the socket.
+func (s *side) divertToTap(data []byte) error {
+	p := s.pair
+	isOpen := !s.eof && !s.peer.eof && !s.hasUnsent()
+	if p.tap == nil || s != &p.client || !isOpen || !p.tap.Diverts(data) {
+		return nil
+	}
+	if err := p.loop.want(&s.watch, 0); err != nil {
+		return err
+	}
+	p.leave()
+	p.tap.Divert(newConn(Client{fd: s.fd}), bytes.Clone(data))
+	s.fd = -1
+	p.discard()
+	return errDiverted
 }
 
 // showTap passes what was read from the socket to the pair's tap, if it has one.

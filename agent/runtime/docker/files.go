@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -143,10 +144,13 @@ func (r *Runtime) resolveUser(ctx context.Context, container, user string) (uid,
 	return uid, gid, nil
 }
 
+// errUnknownName is the middle of the error for a user or group that an image lacks.
+var errUnknownName = errors.New("has no")
+
 // lookup returns the entry for a name in the passwd or group file of a container. A
 // number is returned as its own entry. The result has at least four fields.
 func (r *Runtime) lookup(ctx context.Context, container, file, name string) ([]string, error) {
-	none := fmt.Errorf("the image's %s has no %q", file, name)
+	none := fmt.Errorf("the image's %s %w %q", file, errUnknownName, name)
 	if _, err := strconv.Atoi(name); err == nil {
 		return []string{name, "", name, "0"}, nil
 	}

@@ -73,8 +73,11 @@ func (r *Runtime) defaultOwner(ctx context.Context, t *task.Task, id string, m *
 		return "", nil // another task may have written those files as root
 	}
 	uid, gid, err := r.resolveUser(ctx, id, user)
+	if errors.Is(err, errUnknownName) {
+		return "", nil // Docker reports that itself
+	}
 	if err != nil {
-		return "", nil // the task may not need to write there, and Docker reports an unknown user itself
+		return "", err
 	}
 	return fmt.Sprintf("%d:%d", uid, gid), nil
 }

@@ -106,11 +106,19 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 		if err := r.excludeBorrowers(ctx, t, volumes); err != nil {
 			return "", err
 		}
+		if err := r.inheritIntoVolumes(ctx, t, volumes); err != nil {
+			return "", err
+		}
 	}
 	full, ownAddress := withHosts(r.withResolver(t))
 	files, err := r.writeFiles(full)
 	if err != nil {
 		return "", err
+	}
+	if keepsWrittenFiles(t) {
+		if err := r.slotFiles(t.Slot).Share(t.ID, t.Files); err != nil {
+			return "", err
+		}
 	}
 	daemon, err := r.recentTraits(ctx)
 	if err != nil {
@@ -138,6 +146,9 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 		if err := r.writeHosts(ctx, id, files[len(files)-1], ownAddress); err != nil {
 			return "", err
 		}
+	}
+	if err := r.inheritIntoContainer(ctx, t, id); err != nil {
+		return "", err
 	}
 	if err := r.setOwners(ctx, t, id, volumes, daemon); err != nil {
 		return "", err

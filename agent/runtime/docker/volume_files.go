@@ -49,10 +49,12 @@ func (r *Runtime) createMarker(ctx context.Context, name, digest string) error {
 // removeMarkers removes the markers and records of a volume, if it has any.
 func (r *Runtime) removeMarkers(ctx context.Context, name string) error {
 	r.forgetSource(name)
-	if err := r.docker().VolumeRemove(ctx, digestName(name), mayBeMissing); err != nil {
-		return err
+	for _, marker := range []string{digestName(name), inheritingName(name), markerName(name)} {
+		if err := r.docker().VolumeRemove(ctx, marker, mayBeMissing); err != nil {
+			return err
+		}
 	}
-	return r.docker().VolumeRemove(ctx, markerName(name), mayBeMissing)
+	return nil
 }
 
 // createVolume creates a volume that doesn't exist.
@@ -200,12 +202,17 @@ func (r *Runtime) copyFiles(ctx context.Context, t *task.Task, v *api.VolumeSpec
 	if err != nil {
 		return err
 	}
-	// The files must be on the disk before the marker is removed, or a power failure could leave them incomplete.
-	folder, _ := r.locate(to)
+	return r.syncVolume(to)
+}
+
+// syncVolume writes a volume's files to the disk. Otherwise a power failure could leave them incomplete after their
+// marker was removed.
+func (r *Runtime) syncVolume(v *volume.Volume) error {
+	folder, _ := r.locate(v)
 	if folder == "" {
 		return nil
 	}
-	err = taskfiles.Sync(folder)
+	err := taskfiles.Sync(folder)
 	if errors.Is(err, fs.ErrPermission) { // only root can open Docker's volumes
 		return nil
 	}

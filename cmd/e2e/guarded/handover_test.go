@@ -44,6 +44,16 @@ func TestReplacedTaskFinishesItsDownloadWithinALimit(t *testing.T) {
 	require.False(t, state.Live(s.task(old)))
 }
 
+func TestAnEarlyBatchFinishesItsDownloadUnlessTheSurgeIsLimited(t *testing.T) {
+	for maxSurge, lingers := range map[string]bool{"": true, "1": false} {
+		s := defaultSite(t, 1, 3, api.OrderStartFirst)
+		s.policy.FixedParallelism, s.policy.MaxSurge = true, maxSurge
+		old := s.startDownload()
+		require.Equal(t, api.OutcomeSucceeded, s.release().Outcome)
+		require.Equal(t, lingers, state.IsLingering(s.task(old)))
+	}
+}
+
 func TestOpenConnectionsOnlyOutlastAnUpdateBesideADownload(t *testing.T) {
 	s := defaultSite(t, 1, 1, api.OrderStartFirst)
 	old := s.taskIDs()[0]

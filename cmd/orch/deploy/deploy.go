@@ -36,6 +36,8 @@ orch also asks before it takes one of these risks. Without a terminal, or with
 
   empty-data     a service would start without the data that it has now
   lockout        a password changes that a database only reads once
+  no-snapshot    a new image would write to a volume that has no room for a copy
+  old-image      the registry is unavailable, so a tag would keep its old image
   other-project  the stack was deployed from another repository or folder
   other-env      the stack has another --env-file, or its .env is missing
   second-stack   a clone's folder would give a running project a second stack

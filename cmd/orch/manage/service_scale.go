@@ -22,6 +22,7 @@ import (
 func serviceScale() *cobra.Command {
 	var timeout time.Duration
 	var auto bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "scale STACK/SERVICE=REPLICAS...", Short: "Change the number of replicas of services",
 		Long: `Change the number of replicas of services; no running task is restarted.
@@ -47,6 +48,7 @@ max. That is not a release: the service neither scales nor sleeps, even after
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 				for _, request := range requests {
+					request.Accept = accept
 					if err := scaleStack(cmd, client, request, timeout); err != nil {
 						return err
 					}
@@ -56,6 +58,7 @@ max. That is not a release: the service neither scales nor sleeps, even after
 		},
 	}
 	timeoutFlag(cmd, &timeout)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData)
 	cmd.Flags().BoolVar(&auto, "auto", false, "unpin the services, so that autoscale sets their counts")
 	return cmd
 }

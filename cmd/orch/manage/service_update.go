@@ -55,7 +55,7 @@ The next ` + "`orch deploy`" + ` restores what the playbook declares.`,
 	}
 	timeoutFlag(cmd, &timeout)
 	dryRunFlag(cmd, &dry)
-	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout, api.RiskNoSnapshot)
 	return cmd
 }
 
@@ -153,7 +153,7 @@ restores what the playbook declares.`,
 	flags.String("update-delay", "", "`time` between the steps of an update, such as 10s")
 	timeoutFlag(cmd, &timeout)
 	dryRunFlag(cmd, &dry)
-	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout, api.RiskNoSnapshot)
 	return cmd
 }
 

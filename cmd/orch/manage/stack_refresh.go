@@ -25,6 +25,7 @@ const restoreAdviceTimeout = 5 * time.Second
 func stackRefresh() *cobra.Command {
 	var timeout time.Duration
 	var yes, dryRun bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "refresh STACK [SERVICE...]", Short: "Install the newer images of a stack's tags",
 		Long: `Ask the registries where the stack's tags point now, and install the newer
@@ -36,8 +37,8 @@ with the same tags get the new images too. Images that the playbook pins by
 digest, local images and builds stay as they are. To rebuild the latter, deploy
 the playbook with --refresh SERVICE.
 
-A rollback doesn't undo what a new image has written, so the plan warns of each
-volume without a backup from the last hour, and of each writable host folder.
+A service's volumes get a snapshot before its new image starts. Host folders
+don't, so the plan warns of those that it writes to.
 
 On a terminal, it shows the plan, asks for confirmation, and installs exactly
 the images that it has shown. Waits until the stack has converged. Exits with 0
@@ -54,7 +55,7 @@ if there is nothing to install.`,
 				return cli.Exit(2, fmt.Sprintf("orch: write the stack and its service as two arguments: "+
 					"`orch stack refresh %s %s`", stack, service))
 			}
-			request := &api.RefreshStackRequest{Stack: args[0], DryRun: true}
+			request := &api.RefreshStackRequest{Stack: args[0], DryRun: true, Accept: accept}
 			for _, service := range args[1:] {
 				request.Services = append(request.Services, strings.TrimPrefix(service, args[0]+"/"))
 			}
@@ -76,6 +77,7 @@ if there is nothing to install.`,
 	timeoutFlag(cmd, &timeout)
 	dryRunFlag(cmd, &dryRun)
 	cli.YesFlag(cmd, &yes)
+	cli.AcceptFlag(cmd, &accept, api.RiskNoSnapshot)
 	return cmd
 }
 

@@ -227,6 +227,7 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 	b.previewProjects(ctx, v, old, d)
 	d.keepPolicies(v)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
+	d.settleDefaultSnapshots(v, old)
 	d.warn(missingSnapshots(old, d.Release)...)
 	for _, text := range status.NetworkSwitchWarnings(v, d.Release.Spec) {
 		d.warn("warning: " + text)

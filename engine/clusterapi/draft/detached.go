@@ -114,7 +114,7 @@ func (d *Draft) Detached(v state.View, reportOn NodeReport) (all []*api.Detached
 	}
 	// An image's VOLUME that no task has written to has no data to lose (see findUnwritten).
 	losesNothing := func(data *api.DetachedData) bool { return d.unwrittenPaths[mountPlace{data.Service, data.Path}] }
-	return slices.DeleteFunc(all, losesNothing)
+	return append(slices.DeleteFunc(all, losesNothing), d.DetachedFiles(v)...)
 }
 
 // EmptyStarts returns the entries that an operator has to confirm.

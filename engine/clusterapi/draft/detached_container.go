@@ -13,8 +13,7 @@ import (
 )
 
 // coveredImageVolumes returns the VOLUMEs of a service's image that the release gives a writable mount for the first
-// time. So far, their data is in the containers, and every update deletes it. This update is reported because an
-// operator who adds a volume expects to keep the data, but the volume starts empty.
+// time, unless the new tasks inherit their data. So far, that is in the containers.
 func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.DetachedData) {
 	old := spec.Find(c.old.GetServices(), svc.Name)
 	if old == nil || svc.Mode == api.ModeJob {
@@ -30,7 +29,8 @@ func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.Detac
 		}
 		// A task's status lists the VOLUMEs of its image that have no mount. One such task is enough for the report.
 		for t := range c.view.EachTaskOf(spec.ServiceID(c.next.Name, svc.Name)) {
-			if target := path.Clean(m.Target); state.Live(t) && slices.Contains(t.Status.GetImageVolumes(), target) {
+			hasData := state.Live(t) && slices.Contains(t.Status.GetImageVolumes(), path.Clean(m.Target))
+			if hasData && !c.isInherited(m, t) {
 				all = append(all, c.describeCovered(svc, m, t))
 				break
 			}
@@ -39,23 +39,67 @@ func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.Detac
 	return all
 }
 
+// isInherited reports whether the node of a task copies the data in its container to the volume of a new mount.
+func (c *mountCheck) isInherited(m *api.Mount, t *api.Task) bool {
+	canCopy := state.AgentSet(c.view.Node(t.NodeId)) >= keepsImageVolumesByDefault
+	return m.FromImage && canCopy && c.copyWithData(m, t) == nil
+}
+
+// copyWithData returns the copy that a task's slot has of a mount's volume, unless it is empty. It is left from a
+// release that was rolled back.
+func (c *mountCheck) copyWithData(m *api.Mount, t *api.Task) *api.Volume {
+	key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
+	row := c.view.CopyOn(api.VolumeID(c.next.Name, spec.Data{Name: m.Source}.NameInSlot(key)), t.NodeId)
+	if !row.GetExists() || row.Empty {
+		return nil
+	}
+	return row
+}
+
 func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.Task) *api.DetachedData {
 	target := path.Clean(m.Target)
 	source := c.names.Declared(m.Source)
 	advice := fmt.Sprintf("To keep that, first save it with the database's own tools or `orch cp %s FOLDER`, and "+
 		"put it back after you deploy.", shellwords.Quote(t.SlotId+":"+target))
-	if m.FromImage {
-		key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
-		advice = fmt.Sprintf("Later updates will keep it. To keep it this time, dump it with the database's own "+
-			"tools, or run `orch cp -a %s - >data.tar` while nothing writes to it, and "+
-			"`orch volume import %s data.tar` after you deploy. If it may be lost at each update, %s.",
-			shellwords.Quote(t.SlotId+":"+target+"/."),
-			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)), spec.ImageVolumesOptOut(svc))
+	if row := c.copyWithData(m, t); row != nil && m.FromImage {
+		advice = fmt.Sprintf("The volume has older data. To keep the present data instead, first run "+
+			"`orch volume rm %s`.", shellwords.Quote(row.Id))
 	}
 	return &api.DetachedData{
 		Service: svc.Name, Path: target, Replacement: source, StartsEmpty: true, Origin: m.Origin,
 		Text: fmt.Sprintf("%s gets %s at %s; what it has there now is in its container, and is deleted with the task",
 			svc.Name, describedName(source), target),
 		Advice: advice,
+	}
+}
+
+// DetachedFiles returns the writable configs whose changes by tasks would be lost, because the release replaces the
+// file, or leaves its service no task.
+func (d *Draft) DetachedFiles(v state.View) (all []*api.DetachedData) {
+	for _, old := range Running(v, d.Release.Stack).GetServices() {
+		svc := spec.Find(d.Release.Spec.Services, old.Name)
+		next := svc.GetTask()
+		if svc.GetMode() == api.ModeReplicated && svc.Replicas == 0 {
+			next = nil
+		}
+		var reported []string
+		for t := range v.EachTaskOf(spec.ServiceID(d.Release.Stack, old.Name)) {
+			for _, p := range v.WrittenFilesKept(t, old.Task) {
+				if !slices.Contains(v.WrittenFilesKept(t, next), p) && !slices.Contains(reported, p) {
+					reported = append(reported, p)
+					all = append(all, describeDetachedFile(old.Name, p, t))
+				}
+			}
+		}
+	}
+	return all
+}
+
+func describeDetachedFile(service, file string, t *api.Task) *api.DetachedData {
+	return &api.DetachedData{
+		Service: service, Path: file, StartsEmpty: true,
+		Text: fmt.Sprintf("%s has changed %s, and would lose those changes", service, file),
+		Advice: fmt.Sprintf("To keep them, first merge them into your own file; `orch cp %s FILE` fetches them.",
+			shellwords.Quote(t.SlotId+":"+file)),
 	}
 }

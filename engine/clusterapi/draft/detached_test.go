@@ -152,10 +152,6 @@ func TestAMountOverAnImagesVolumeStartsEmpty(t *testing.T) {
 		return EmptyStarts(d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume { return nil }))
 	}
 	require.Empty(t, detached("db data x2"))
-	plan := &Draft{Release: &api.Release{Stack: "app", Spec: app("db data")}, isPlan: true}
-	plan.Release.Spec.Origin = "compose.yml:1:1"
-	plan.noteDataInContainers(w.State.View())
-	require.Regexp(t, "^note: db: .* /1 is deleted with each task, .* next change", strings.Join(plan.Warnings, ""))
 	got := detached("db data pg")
 	require.Len(t, got, 1)
 	require.Contains(t, got[0].Advice, "`orch cp app/db.1:/1 FOLDER`")

@@ -17,6 +17,7 @@ type imageUse struct {
 	programs           []*api.ServiceSpec // at least one
 	isRefreshed        bool               // the operator has asked for its newest image with --refresh
 	asksAllNodes       bool               // instead of the first few
+	whyUnchecked       string             // its tag is to be followed, but the registry is unavailable
 }
 
 // addUse adds a program to the entry for the image that it names now.

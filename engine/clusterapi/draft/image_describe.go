@@ -47,7 +47,9 @@ func (b *Builder) findImagePaths(
 	for i, use := range pulled {
 		byImage[use.image] = append(byImage[use.image], answers[i]...)
 		wasAsked := len(answers[i]) > 0 // not if no suitable node is up, or the caller may not contact the registry
-		if wasAsked && needsRegistry[use] && !pathsIn(answers[i]).isComplete {
+		// Only then does an agent refuse a task with a VOLUME that its release has missed.
+		isKept := taskOf(d.Release.Spec, serviceOf(use.programs[0])).KeepImageVolumes
+		if wasAsked && isKept && needsRegistry[use] && !pathsIn(answers[i]).isComplete {
 			d.warnf("warning: cannot find out which VOLUMEs image %s has (%s). "+
 				"If it has a new one, %s won't start until you deploy again.",
 				spec.WithoutDigest(use.image), describeProblems(answers[i]), use.programs[0].Name)

@@ -69,8 +69,30 @@ func (b *Builder) currentImages(ctx context.Context, v state.View, d *Draft, use
 		if holder != "" || d.isBlind {
 			cost = freeOnly // the answer deploys nothing
 		}
-		return d.decideTag(v, use, holder, b.askForDigest(ctx, use, nodes, cost))
+		answers := b.askForDigest(ctx, use, nodes, cost)
+		if cost == mayCostPull && isRegistryUnavailable(answers) {
+			use.whyUnchecked = describeProblems(answers)
+		}
+		return d.decideTag(v, use, holder, answers)
 	})
+}
+
+// isRegistryUnavailable reports whether nodes have asked the registry about a tag, and have learned nothing.
+func isRegistryUnavailable(answers []imageAnswer) bool {
+	knowsTag := func(a imageAnswer) bool { return a.isLocal() || a.isFromRegistry() || a.image.GetAbsent() }
+	hasTried := func(a imageAnswer) bool { return a.image.GetProblem() != "" }
+	return slices.ContainsFunc(answers, hasTried) && !slices.ContainsFunc(answers, knowsTag)
+}
+
+// oldImageRisks returns a risk for each tag that the draft would follow, but couldn't look up.
+func (d *Draft) oldImageRisks() (risks []*api.Risk) {
+	for _, use := range d.keptImages {
+		if use.whyUnchecked != "" && d.isFromPlaybook() {
+			risks = append(risks, &api.Risk{Name: api.RiskOldImage, Text: fmt.Sprintf("The stack would keep its image "+
+				"for %s, although the tag may have moved (%s).", use.image, use.whyUnchecked)})
+		}
+	}
+	return risks
 }
 
 // plannedMove returns what the saved plan has resolved a tag to, or nil if that is only meant for the programs with

@@ -1,10 +1,11 @@
 package draft
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,7 +16,9 @@ import (
 )
 
 // A task with keep_image_volumes gets an ordinary volume for each VOLUME of its images, such as /data in redis. Those
-// paths are its kept paths. A draft gets them in two steps, because its checks run before any node is asked:
+// paths are its kept paths. A service that has made no choice gets that setting once its images have such a VOLUME, so
+// that the other services keep their versions. A draft gets the paths in two steps, because its checks run before any
+// node is asked:
 //  1. carryImageVolumes assumes the paths that the service has now.
 //  2. fillImageVolumes corrects them once the images are resolved, and repeats the checks if anything has changed.
 //
@@ -29,6 +32,9 @@ func (d *Draft) carryImageVolumes(v state.View) {
 		carriedFrom = Running(v, stack.Name)
 	}
 	for _, svc := range stack.Services {
+		if d.keepsByDefault(v, svc) && taskOf(carriedFrom, svc.Name).GetKeepImageVolumes() {
+			svc.Task.KeepImageVolumes = true
+		}
 		if svc.Task.GetKeepImageVolumes() {
 			spec.SetImageVolumes(stack, svc, spec.ImageVolumePaths(taskOf(carriedFrom, svc.Name)))
 		} else if d.isRollback {
@@ -38,38 +44,52 @@ func (d *Draft) carryImageVolumes(v state.View) {
 	}
 }
 
+// keepsImageVolumesByDefault is the command set since which a service keeps the data in its VOLUMEs unless it says no.
+const keepsImageVolumesByDefault = 15
+
+// keepsByDefault reports whether a service gets volumes for its VOLUMEs even if it doesn't ask for them.
+func (d *Draft) keepsByDefault(v state.View, svc *api.ServiceSpec) bool {
+	if svc.Mode == api.ModeJob || svc.DiscardsImageVolumes || svc.Task.GetRuntime() != api.RuntimeDocker {
+		return false
+	}
+	// A stack that was last deployed by an earlier version hasn't recorded whether its services say no.
+	hasNewDefaults := d.isFromPlaybook() || v.Stack(d.Release.Stack).GetSelfHealing()
+	return hasNewDefaults && v.Cluster().GetVersion() >= keepsImageVolumesByDefault
+}
+
 // fillImageVolumes gives the services of a draft whose images are resolved a volume for each VOLUME, as far as they
 // ask for that. old is what the stack runs, or nil.
 func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
 	services := filter(stack.Services, func(svc *api.ServiceSpec) bool {
-		return svc.Task.KeepImageVolumes && d.resolvesImagesOf(svc.Name)
+		return (svc.Task.KeepImageVolumes || d.keepsByDefault(v, svc)) && d.resolvesImagesOf(svc.Name)
 	})
 	byProgram := b.findImagePaths(ctx, v, old, d, services)
-	changed := false
+	var changed *api.ServiceSpec
 	for _, svc := range services {
 		oldTask := taskOf(old, svc.Name)
 		if spec.SetImageVolumes(stack, svc, d.pathsToKeep(v, svc, oldTask, byProgram)) {
-			changed = true
+			changed = svc
 		}
-		d.noteImageVolumes(svc, oldTask)
-		d.warnIfImageVolumeBlocksRefresh(svc)
-		d.warnIfBackupsMissImageVolumes(svc)
-		if err := checkNotShared(svc, byProgram); err != nil {
+		if len(spec.ImageVolumePaths(svc.Task)) == 0 {
+			continue
+		}
+		svc.Task.KeepImageVolumes = true
+		// The old and the new task of a slot would write to the same volume, so they must not overlap.
+		svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
+		if err := cmp.Or(checkNotShared(svc, byProgram), checkMayStop(svc)); err != nil {
 			return err
 		}
-		if len(spec.ImageVolumePaths(svc.Task)) > 0 {
-			// The old and the new task of a slot would write to the same volume, so they must not overlap.
-			svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
-			if err := checkMayStop(svc); err != nil {
-				return err
-			}
-		}
+		d.noteImageVolumes(svc, oldTask)
 	}
-	if !changed {
+	if changed == nil {
 		return nil
 	}
-	return b.recheckVolumes(v, old, d)
+	if err := b.recheckVolumes(v, old, d); err != nil {
+		return fmt.Errorf("%w\nService %s gets a volume for each VOLUME of its image. If that data may be lost, %s",
+			err, changed.Name, spec.ImageVolumesOptOut(changed))
+	}
+	return nil
 }
 
 // pathsToKeep returns the paths at which a service gets volumes for VOLUMEs. oldTask is its running task, or nil.
@@ -85,7 +105,7 @@ func (d *Draft) pathsToKeep(
 		for _, p := range image.paths {
 			// A scratch path gets no new volume, unless an older agent would refuse the task without one.
 			isNewScratchPath := api.IsScratchPath(p) && !slices.Contains(carried, path.Clean(p))
-			if !isNewScratchPath || hasLegacyNodes(v) {
+			if !isNewScratchPath || (svc.Task.KeepImageVolumes && hasLegacyNodes(v)) {
 				paths = append(paths, p)
 			}
 		}
@@ -125,8 +145,9 @@ func checkNotShared(svc *api.ServiceSpec, byProgram map[string]imagePaths) error
 func checkMayStop(svc *api.ServiceSpec) error {
 	refuse := func(name string, policy *api.RolloutPolicy) error {
 		return invalidService(svc, "%s keeps its image's data in %s, so its tasks stop before they are replaced, but "+
-			"min_available = %s in its %s lets no task stop: allow one less, or mount a tmpfs there if that data may "+
-			"be lost", svc.Name, prose.List(spec.ImageVolumePaths(svc.Task)), policy.MinAvailable, name)
+			"min_available = %s in its %s lets no task stop: allow one less or, if that data may be lost, %s",
+			svc.Name, prose.List(spec.ImageVolumePaths(svc.Task)), policy.MinAvailable, name,
+			spec.ImageVolumesOptOut(svc))
 	}
 	if spec.LetsNoTaskStop(svc, svc.Update) {
 		return refuse("update", svc.Update)
@@ -155,43 +176,12 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 	return err
 }
 
-// noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. If an
-// earlier version of orch has given a scratch path such a volume, every draft has the note, because that service is
-// tied to its nodes for files that it could lose.
+// noteImageVolumes tells an operator what the volumes for VOLUMEs cost, when a service gets its first ones.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
-	kept := spec.ImageVolumePaths(svc.Task)
-	if len(kept) == 0 {
-		return
-	}
-	isReplaced := isNewVersion(oldTask, svc.Task)
-	if isReplaced || slices.ContainsFunc(kept, api.IsScratchPath) {
-		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on "+
-			"their nodes, and stop before they are replaced. If that data may be lost, %s.",
-			svc.Name, prose.List(kept), spec.ImageVolumesOptOut(svc))
-	}
-}
-
-// warnIfBackupsMissImageVolumes warns of a kept path inside a volume whose files are backed up, such as /data/db in a
-// volume at /data. Those backups succeed as long as the volume has any other file.
-func (d *Draft) warnIfBackupsMissImageVolumes(svc *api.ServiceSpec) {
-	if !d.isFromPlaybook() {
-		return // only a playbook can change the mount
-	}
-	for _, m := range svc.Task.Mounts {
-		backup := spec.DeclaredVolume(d.Release.Spec, m.Source).GetBackup()
-		if m.Type != api.MountVolume || backup == nil || backup.Automatic {
-			continue // without a choice, the volume of the kept path is backed up in the same way
-		}
-		if backup.Consistency == api.ConsistencyDump {
-			continue // a dump doesn't come from the volume's files
-		}
-		for _, kept := range spec.ImageVolumePaths(svc.Task) {
-			if strings.HasPrefix(kept, path.Clean(m.Target)+"/") {
-				d.warnf("warning: the backups of volume %q leave out what %s writes to %s, because its image has a "+
-					"VOLUME there: save that data and mount a volume with a backup at exactly that path, or mount a "+
-					"tmpfs there if the data may be lost.", spec.Shown(m.Source), svc.Name, kept)
-			}
-		}
+	if len(spec.ImageVolumePaths(oldTask)) == 0 {
+		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on their nodes, and stop before they are "+
+			"replaced. If that data may be lost, %s.",
+			svc.Name, prose.List(spec.ImageVolumePaths(svc.Task)), spec.ImageVolumesOptOut(svc))
 	}
 }
 

@@ -38,24 +38,3 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 	}
 	return nil
 }
-
-// noteDataInContainers adds a note to the plan of a Compose file for each service that still keeps the data of its
-// image's VOLUMEs in its containers, because an earlier version of orch deployed it. The CLI's Compose importer notes
-// other such leftovers itself, but only the statuses of running tasks show this one.
-func (d *Draft) noteDataInContainers(v state.View) {
-	stack := d.Release.Spec
-	if !d.isPlan || !spec.HasYAMLOrigin(stack) {
-		return
-	}
-	for _, svc := range stack.Services {
-		if svc.Task.KeepImageVolumes || svc.Mode == api.ModeJob {
-			continue
-		}
-		for t := range v.EachTaskOf(spec.ServiceID(stack.Name, svc.Name)) {
-			if hint := spec.UnmountedDataHint(stack, svc, t.Status.GetImageVolumes()); hint != "" && state.Live(t) {
-				d.warn("note: " + svc.Name + ": " + hint)
-				break
-			}
-		}
-	}
-}

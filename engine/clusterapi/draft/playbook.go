@@ -73,7 +73,6 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 	if _, err := b.complete(ctx, d); err != nil {
 		return nil, err
 	}
-	d.noteDataInContainers(b.View())
 	b.warnOfNodes(ctx, d)
 	// The code of alerts and scaling policies is in the bundle, not in the spec. If nothing else has changed, an edit
 	// to that code must still cause a release.

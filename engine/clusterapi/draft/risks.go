@@ -12,13 +12,15 @@ import (
 
 // RiskNames are the risks that a request can accept.
 var RiskNames = []string{
-	api.RiskEmptyData, api.RiskLockout, api.RiskOtherProject, api.RiskOtherEnv, api.RiskSecondStack,
+	api.RiskEmptyData, api.RiskLockout, api.RiskNoSnapshot, api.RiskOldImage, api.RiskOtherProject, api.RiskOtherEnv,
+	api.RiskSecondStack,
 }
 
 // Risks returns the harms that a draft may do, except for the accepted ones. detached is the data that its services
 // would no longer have.
 func (d *Draft) Risks(v state.View, detached []*api.DetachedData, accepted []string) []*api.Risk {
 	all := d.checkoutRisks(v)
+	all = append(all, d.oldImageRisks()...)
 	for _, text := range d.Lockouts {
 		all = append(all, &api.Risk{Name: api.RiskLockout, Text: text})
 	}

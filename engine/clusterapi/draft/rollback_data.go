@@ -45,7 +45,7 @@ func (b *Builder) RollbackWithData(
 	}
 	if len(d.Snapshots) == 0 {
 		return nil, refusal(Blocked, fmt.Errorf("cannot take the data of stack %q back: no release that this undoes "+
-			"has rollout(snapshot = [...]) for a volume of release %d. Leave out --data to roll back only the code",
+			"has taken a snapshot of a volume of release %d. Leave out --data to roll back only the code",
 			stack, target))
 	}
 	d.Release.CausePhrase = phrase.RollbackData(target)
@@ -131,7 +131,7 @@ func snapshottedVolumes(r, target *api.Release) (names []string) {
 		if step.Action != api.ActionRollout && step.Action != api.ActionCreate {
 			continue
 		}
-		for _, name := range spec.Find(r.Spec.Services, step.Service).GetUpdate().GetSnapshot() {
+		for _, name := range spec.Snapshots(r, spec.Find(r.Spec.Services, step.Service)) {
 			isSame := func(vol *api.VolumeSpec) bool { return spec.IsSameVolume(vol.Name, name) }
 			isHistory := func(h spec.History) bool { return h.Volume == name } // it never goes back
 			if slices.ContainsFunc(spec.Histories(r.Spec), isHistory) {

@@ -62,10 +62,13 @@ func (s *service) isStoppingDependent(other *api.Service) bool {
 	return isStopping && slices.ContainsFunc(s.view.TasksOf(other.Id), isAwaited)
 }
 
-// deleteAllTasks deletes the rows of all tasks, so that their nodes clean up after them.
+// deleteAllTasks deletes the rows of all tasks, so that their nodes clean up after them. A stopped stack keeps
+// those whose data it needs when it starts again.
 func (s *service) deleteAllTasks() {
 	for _, t := range s.Tasks {
-		s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
+		if s.svc.Removed || !s.hasHeir(t) {
+			s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
+		}
 	}
 }
 
@@ -93,7 +96,7 @@ func (s *service) pruneHistory() {
 				continue
 			}
 			ended++
-			if ended > limit && !hasServedDuringFailures(t, state.Latest(s.tasks[id])) {
+			if ended > limit && !hasServedDuringFailures(t, state.Latest(s.tasks[id])) && !s.hasHeir(t) {
 				s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
 			}
 		}

@@ -11,7 +11,8 @@ import (
 // assetsGraceEnd returns until when a draining task has to run for the assets of its version, or the zero time. It may
 // have just served a page, whose script no task in rotation has.
 func (s *service) assetsGraceEnd(t *api.Task) time.Time {
-	if !spec.HasAssets(s.svc.Spec) {
+	grace := s.assetsGrace(t)
+	if grace == 0 {
 		return time.Time{}
 	}
 	hasSuccessor := false
@@ -29,5 +30,22 @@ func (s *service) assetsGraceEnd(t *api.Task) time.Time {
 	if !hasSuccessor {
 		return time.Time{}
 	}
-	return t.StopSince.AsTime().Add(spec.AssetsGrace)
+	return t.StopSince.AsTime().Add(grace)
+}
+
+// withdrawnAssetsGrace is enough for a browser to request the files that a page names.
+const withdrawnAssetsGrace = time.Second
+
+// assetsGrace returns for how long the assets of a draining task are needed, or 0.
+func (s *service) assetsGrace(t *api.Task) time.Duration {
+	if spec.HasAssets(s.svc.Spec) {
+		return spec.AssetsGrace
+	}
+	// A strategy gives that time to the version that it replaces. Nothing does in a rollback, or to a superseded version.
+	r := s.view.Rollout(s.svc.RolloutId)
+	isWithdrawn := r != nil && (state.IsGoingBack(r) || t.Version != r.FromVersion)
+	if len(s.svc.Spec.Routes) > 0 && isWithdrawn {
+		return withdrawnAssetsGrace
+	}
+	return 0
 }

@@ -49,8 +49,8 @@ func (s *service) linger(t *api.Task) bool {
 	return true
 }
 
-// whyLingers returns the wait of a task that stops because the count has fallen, for a better balance or for an update
-// that has succeeded, if its service sets no drain. Otherwise it returns nil.
+// whyLingers returns the wait of a task that stops because the count has fallen, for a better balance or for an
+// update, if its service sets no drain. Otherwise it returns nil.
 func (s *service) whyLingers(t *api.Task) *api.Phrase {
 	// Specs store the default drain, so FixedDrain tells whether somebody has written that same value.
 	hasDefaultDrain := s.svc.Spec.Task.GetDrain().AsDuration() == spec.DefaultDrain && !s.svc.Spec.FixedDrain
@@ -83,7 +83,7 @@ func (s *service) isLeftToFinish(t *api.Task) bool {
 // mayOutlastUpdate reports whether a task of an earlier version may go on beside the new one.
 func (s *service) mayOutlastUpdate(t *api.Task) bool {
 	r := s.view.Rollout(s.svc.RolloutId)
-	if r.GetOutcome() != api.OutcomeSucceeded || t.Version != r.FromVersion {
+	if t.Version != r.GetFromVersion() || (r.Outcome != api.OutcomeSucceeded && !s.hasRoomToLinger(r)) {
 		return false
 	}
 	if rollout.IsRevert(r) || hasRunJobAfterUpdate(r) {
@@ -93,10 +93,22 @@ func (s *service) mayOutlastUpdate(t *api.Task) bool {
 	return hasRequests && !s.view.HoldsData(t) && s.view.Stack(s.svc.Stack).GetSelfHealing()
 }
 
+// hasRoomToLinger reports whether the default strategy is under way, and has found room for each task twice.
+func (s *service) hasRoomToLinger(r *api.Rollout) bool {
+	if r.Outcome != "" || r.Phase != api.PhaseForward || r.Policy.GetStrategy() != spec.Automatic {
+		return false
+	}
+	isUnbounded := r.Policy.Order != api.OrderStopFirst && r.Policy.MaxSurge == "" && len(r.Policy.After) == 0
+	return isUnbounded && rollout.Room(r) >= int(state.Replicas(s.svc))
+}
+
 // isAwaited reports whether anything needs a stopping task to end. Only the scheduler knows who needs its room.
 func (s *service) isAwaited(t *api.Task) bool {
-	if state.IsTurnedOff(s.view, s.svc) || !s.view.Settled(s.svc) {
-		return true // an operator has turned the service off, or a rollout is unfinished
+	if state.IsTurnedOff(s.view, s.svc) {
+		return true
+	}
+	if !s.view.Settled(s.svc) && !s.mayOutlastUpdate(t) {
+		return true // the rollout may need its room
 	}
 	if n := s.node(t.NodeId); n == nil || n.Availability == api.NodeDrain || s.isUnreachable(t) {
 		return true // its node is gone, or has to become empty

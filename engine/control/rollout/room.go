@@ -82,15 +82,29 @@ func MaxExtraTasks(r *api.Rollout) int {
 	if r.GetOutcome() != "" || r.GetPhase() != api.PhaseForward || IsRevert(r) {
 		return math.MaxInt
 	}
-	i := slices.IndexFunc(r.Journal, func(op *api.Op) bool { return op.Kind == api.OpRoom })
-	if i < 0 || r.Journal[i].Replicas == 0 {
+	batch := Room(r)
+	if batch == 0 {
 		return math.MaxInt
 	}
 	// The engine replaces all slots that were added meanwhile at once, and keeps their old tasks while it waits.
 	if r.Journal[len(r.Journal)-1].Engine {
 		return math.MaxInt
 	}
-	return 2 * int(r.Journal[i].Replicas)
+	for _, op := range r.Journal {
+		if op.Kind == api.OpReplace {
+			batch = max(batch, len(op.Slots)) // parallelism may ask for more
+		}
+	}
+	return 2 * batch
+}
+
+// Room returns how many new tasks a rollout has found room for, or 0 if it hasn't measured that.
+func Room(r *api.Rollout) int {
+	i := slices.IndexFunc(r.Journal, func(op *api.Op) bool { return op.Kind == api.OpRoom })
+	if i < 0 {
+		return 0
+	}
+	return int(r.Journal[i].Replicas)
 }
 
 // needsTurns reports whether the slots have to be updated and monitored one after another.

@@ -18,6 +18,9 @@ func (s *step) abortIfSnapshotFailed() bool {
 	if why == nil {
 		return false
 	}
+	if len(s.rollout.To.GetUpdate().GetSnapshot()) == 0 {
+		why = phrase.WithAdvice(why, phrase.SnapshotIsOptional)
+	}
 	s.abort(phrase.Text(why))
 	return true
 }

@@ -10,15 +10,18 @@ import (
 	"orch/engine/state"
 )
 
-// unkeptDataWarning returns a warning if the image keeps data at paths where the service mounts nothing, or "". That
-// data is deleted with each task.
+// unkeptDataWarning returns a warning if the image keeps data at paths that have yet to get volumes, or "". An earlier
+// version of orch has deployed the service, or the image was unknown then.
 func (s *summary) unkeptDataWarning() string {
-	if s.svc.Spec.Mode == api.ModeJob {
+	svc := s.svc.Spec
+	if svc.Mode == api.ModeJob || svc.DiscardsImageVolumes || spec.HasComposeSemantics(svc) {
 		return ""
 	}
 	for _, t := range s.view.TasksOf(s.svc.Id) {
-		if lost := t.Status.GetImageVolumes(); len(lost) > 0 && t.Version == s.svc.Version && state.Live(t) {
-			return spec.UnmountedDataHint(s.view.ReleaseInForce(s.svc.Stack).GetSpec(), s.svc.Spec, lost)
+		lost := slices.DeleteFunc(slices.Clone(t.Status.GetImageVolumes()), api.IsScratchPath)
+		if len(lost) > 0 && t.Version == s.svc.Version && state.Live(t) {
+			return fmt.Sprintf("its image's data in %s is deleted with each task until you deploy the stack again",
+				strings.Join(lost, " and "))
 		}
 	}
 	return ""

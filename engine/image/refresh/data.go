@@ -36,10 +36,6 @@ func checkMayHaveBackups(svc *api.Service, m *api.Mount, vol *api.VolumeSpec) er
 		return fmt.Errorf("service %s writes to the host folder %s, which orch can't back up first; mount it "+
 			"read-only, keep the data in a volume with backups, or run `orch stack refresh %s` yourself",
 			svc.Name, spec.Shown(m.Source), svc.Stack)
-	case m.FromImage:
-		return fmt.Errorf("service %s keeps data in its image's VOLUME %s, which has no backups; mount a volume with "+
-			"backups there, or a tmpfs if the data needn't last, or run `orch stack refresh %s` yourself",
-			svc.Name, m.Target, svc.Stack)
 	case vol.GetExternal() || !spec.IsLocal(vol):
 		return fmt.Errorf("service %s writes to volume %q, which orch can't back up first; back it up yourself, and "+
 			"run `orch stack refresh %s`", svc.Name, spec.Shown(m.Source), svc.Stack)

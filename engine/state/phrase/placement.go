@@ -12,6 +12,7 @@ var (
 	NoNodes      = with0("no_nodes", "the cluster has no nodes yet")
 	NoBetterNode = with0("no_better_node", "no node is better")
 	NodeGone     = with0("node_gone", "its node is gone")
+	ItsDataIn    = with1[string]("its_data_in", "its data in %s")
 	ItsVolume    = with1[string]("its_volume", "its volume %q")
 	PinnedGone   = with1[*api.Phrase]("pinned_to_removed_node",
 		"%s is on a node that was removed; `orch node rm --abandon-volumes` lets it start on an empty one")

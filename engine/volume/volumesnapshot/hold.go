@@ -17,10 +17,10 @@ import (
 
 // HoldsTask returns why a task of a service may not start before a snapshot is complete, or nil.
 func HoldsTask(v state.View, svc *api.Service, t *api.Task) *api.Phrase {
-	if len(svc.Spec.GetUpdate().GetSnapshot()) == 0 {
+	r := v.Rollout(svc.RolloutId)
+	if len(r.GetPolicy().GetSnapshot()) == 0 {
 		return nil
 	}
-	r := v.Rollout(svc.RolloutId)
 	// Nothing waits in a rollback, after the rollout is over (Settled), or once its snapshots are known to be complete.
 	if r.GetPhase() != api.PhaseForward || v.Settled(svc) || !mayLackSnapshots(r) {
 		return nil

@@ -18,6 +18,9 @@ import (
 // toward it, but stay even if they exceed it.
 const maxSnapshots = 3
 
+// maxDefaultSnapshots applies instead if no policy asks for them, so that frequent releases don't fill the disk.
+const maxDefaultSnapshots = 1
+
 // Complete returns the snapshots that a stack's releases have taken, oldest first for each volume.
 func Complete(v state.View, stack string) (complete []*api.Volume) {
 	st := v.Stack(stack)
@@ -97,8 +100,17 @@ func (l *loop) expiryOf(snap *api.Volume, newer int) *timestamppb.Timestamp {
 	if until == nil { // its release has just ended
 		until = timestamppb.New(l.now.Add(state.TrashFor))
 	}
-	if newer >= maxSnapshots && until.AsTime().After(l.now) {
+	if newer >= l.limitOf(snap) && until.AsTime().After(l.now) {
 		return timestamppb.New(l.now)
 	}
 	return until
+}
+
+// limitOf returns how many snapshots of a volume's copy are kept.
+func (l *loop) limitOf(snap *api.Volume) int {
+	r := l.view.Release(snap.Stack(), snap.Trash.Snapshot.Release)
+	if state.IsNamed(snap, r.GetSnapshots()) {
+		return maxDefaultSnapshots
+	}
+	return maxSnapshots
 }

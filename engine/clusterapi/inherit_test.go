@@ -1,0 +1,101 @@
+package clusterapi_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/dispatch"
+	"orch/engine/state"
+)
+
+// report changes the status of a task, as its agent would.
+func (d *desk) report(id string, change func(*api.TaskStatus)) {
+	task := proto.CloneOf(d.View().Task(id))
+	change(task.Status)
+	_, err := d.world.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
+		Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{task.Status}}},
+	}}})
+	require.NoError(d, err)
+}
+
+// withDataInContainer returns a cluster whose service db has nothing mounted at the VOLUME /data of its image.
+func withDataInContainer(t *testing.T) *desk {
+	d := newDesk(t)
+	d.publish("db:1", "/data")
+	d.declare(api.PullMissing, "db:1")
+	d.stack.Services[0].DiscardsImageVolumes = true
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.Advance(time.Minute))
+	d.keeps()
+	d.report("s/db.1#1", func(s *api.TaskStatus) { s.ImageVolumes = []string{"/data"} })
+	return d
+}
+
+func (d *desk) newestTask() *api.Task { return state.Latest(d.View().TasksIn("s/db.1")) }
+
+func TestOnlyAServiceWithAVolumeInItsImageGetsOneByDefault(t *testing.T) {
+	d := newDesk(t)
+	d.publish("db:1", "/data")
+	d.publish("web:1", "/tmp")
+	d.declare(api.PullMissing, "db:1", "web:1")
+	d.apply(&api.ApplyRequest{})
+	d.keeps("/data")
+	require.False(t, d.View().Service("s/web").Spec.Task.KeepImageVolumes, "that would change its version")
+
+	d.declare(api.PullMissing, "db:1", "web:1")
+	require.False(t, d.apply(&api.ApplyRequest{}).Changed)
+}
+
+func TestANewVolumeInheritsTheDataInTheContainer(t *testing.T) {
+	d := withDataInContainer(t)
+	first := d.newestTask()
+	d.declare(api.PullMissing, "db:1")
+	require.Empty(t, d.apply(&api.ApplyRequest{}).Detached)
+	require.NoError(t, d.world.Advance(time.Minute))
+
+	d.keeps("/data")
+	heir := dispatch.Assignment(d.View(), nil, d.newestTask())
+	require.Equal(t, first.Id, heir.InheritsFrom)
+	require.Equal(t, []string{"/data"}, heir.InheritedFolders)
+
+	returning := &api.Task{ServiceId: "s/db", SlotId: "s/db.1", Version: first.Version, Attempt: 3}
+	want := state.Inheritance{From: d.newestTask(), Paths: []string{"/data"}}
+	require.Equal(t, want, d.View().InheritedFolders(returning), "in a rollback")
+}
+
+func TestChangesToAWritableConfigAreKept(t *testing.T) {
+	d := newDesk(t)
+	deploy := func(content string, accept ...string) error {
+		stack := stackOf("s", container("db"))
+		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
+		stack.Configs = []*api.ConfigSpec{{Name: "c", Content: []byte(content), Digest: digest}}
+		stack.Services[0].Task.Configs = []*api.FileRef{{Name: "c", Path: "/c", Digest: digest, Writable: true}}
+		_, err := d.tryDeploy(stack, &api.ApplyRequest{Accept: accept})
+		return err
+	}
+	require.NoError(t, deploy("light"))
+	node := d.newestTask().NodeId
+	d.report("s/db.1#1", func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} })
+
+	require.ErrorContains(t, deploy("dark"), "db has changed /c")
+	_, err := d.ScaleService(t.Context(), connect.NewRequest(&api.ScaleServiceRequest{Service: "s/db"}))
+	require.ErrorContains(t, err, "--accept empty-data")
+
+	for _, action := range []string{api.StackStop, api.StackStart} {
+		_, err := d.SetStack(t.Context(), connect.NewRequest(&api.SetStackRequest{Name: "s", Action: action}))
+		require.NoError(t, err)
+		require.NoError(t, d.world.Advance(time.Minute))
+	}
+	require.Equal(t, node, d.newestTask().NodeId)
+	require.Equal(t, "s/db.1#1", d.View().InheritedFiles(d.newestTask()).From.GetId())
+
+	require.NoError(t, deploy("dark", api.RiskEmptyData))
+	require.Nil(t, d.View().InheritedFiles(d.newestTask()).From)
+}

@@ -1,0 +1,48 @@
+package clusterapi_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+)
+
+func TestAnUnavailableRegistryIsARisk(t *testing.T) {
+	d := newDesk(t)
+	deploy := func(accept ...string) error {
+		d.declare(api.PullMissing, "web:1")
+		_, err := d.tryDeploy(d.stack, &api.ApplyRequest{Accept: accept})
+		return err
+	}
+	d.publish("web:1")
+	require.NoError(t, deploy())
+	d.tags["web:1"] = &api.ImageDigest{Problem: "the registry refuses connections"}
+	require.ErrorContains(t, deploy(), "--accept old-image")
+	require.NoError(t, deploy(api.RiskOldImage))
+	d.tags["web:1"] = &api.ImageDigest{Problem: "404", Absent: true}
+	require.NoError(t, deploy(), "a tag that was deleted hasn't moved")
+}
+
+func TestOnlyANewImageTakesASnapshot(t *testing.T) {
+	d := newDesk(t)
+	deploy := func(image, env string, vol *api.VolumeSpec, accept ...string) []string {
+		d.publish(image)
+		stack := writerOf("s", vol, 1)
+		task := stack.Services[0].Task
+		task.Image, task.Env = image, map[string]string{"A": env}
+		stack.Services[0].Update = &api.RolloutPolicy{Order: api.OrderStopFirst, Parallelism: "1"}
+		_, err := d.tryDeploy(stack, &api.ApplyRequest{Accept: accept})
+		require.NoError(t, err)
+		require.Equal(t, api.OutcomeSucceeded, d.View().ReleaseInForce("s").Outcome)
+		return d.View().Rollout(d.View().Service("s/db").RolloutId).GetPolicy().GetSnapshot()
+	}
+	plain := func() *api.VolumeSpec { return &api.VolumeSpec{Name: "v"} }
+	require.Empty(t, deploy("db:1", "1", plain()))
+	require.Empty(t, deploy("db:1", "2", plain()))
+	require.Equal(t, []string{"v"}, deploy("db:2", "2", plain()))
+	require.Equal(t, []string{"v"}, deploy("db:3", "2", plain()))
+	require.Len(t, d.View().VolumeSnapshotsOf("s"), 1, "only the newest one is kept")
+	require.Empty(t, deploy("db:4", "2", plain(), api.RiskNoSnapshot))
+	require.Empty(t, deploy("db:5", "2", &api.VolumeSpec{Name: "v", NoBackup: true}))
+}
