@@ -99,8 +99,9 @@ func TestAReplayNamesAnUnreadableSegment(t *testing.T) {
 
 // A running server gets newer scripts without a restart, so it must say in time that its next start will fail.
 func TestMariaDBWarnsOfAMissingVersionFile(t *testing.T) {
-	const check = "mariadb() { :; }; MARIADB_PASSWORD_FILE=password; . lib/mariadb/scripts/health.sh"
+	const check = "MARIADB_PASSWORD_FILE=password sh lib/mariadb/scripts/health.sh"
 	s := newSandbox(t)
+	s.install("image/mariadb", []byte("#!/bin/sh"))
 	require.Regexp(t, "^orch-warning: .*start again\n.*mariadb-upgrade", s.must(check))
 	require.Empty(t, s.must("printf 10.6.2-MariaDB >volume/mysql_upgrade_info;"+check))
 }

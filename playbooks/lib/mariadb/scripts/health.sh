@@ -1,5 +1,20 @@
-# shellcheck shell=sh
+# shellcheck shell=sh source-path=SCRIPTDIR
 # Logs in as the application does. A server without a free connection or without room still serves, so it only warns.
+
+# update_passwords applies the engine's changes to other-passwords. After a failure, the next check tries again.
+update_passwords() (
+	set -e
+	. "${0%/*}/passwords.sh"
+	[ "$other_passwords" != "$(cat /tmp/orch-applied-passwords)" ] || exit 0
+	statements=$(printf '%s\n' "$ORCH_MARIADB_LOGINS" | while read -r user _ file; do
+		set_passwords "$user" "$file"
+	done)
+	printf %s "SET lock_wait_timeout = 2; $statements" | mariadb
+	printf %s "$other_passwords" >/tmp/orch-applied-passwords
+)
+
+update_passwords >/dev/null 2>&1 # the client's message would quote the passwords
+update_status=$?
 password=$(cat "$MARIADB_PASSWORD_FILE")
 said=$(MYSQL_PWD=$password mariadb -h 127.0.0.1 -u "$MARIADB_USER" -e 'DO 1' "$MARIADB_DATABASE" 2>&1)
 case $?:$said in
@@ -19,6 +34,9 @@ esac
 if [ $(($(stat -f -c '%a * %S' /var/lib/mysql))) -lt $((32 << 20)) ]; then
 	echo 'orch-warning: its disk is full, so writes fail or wait'
 	echo 'free some space on its node, or enlarge the disk'
+elif [ $update_status != 0 ]; then
+	echo 'orch-warning: it cannot update its passwords, so an old one may still work'
+	echo "restart it with \`orch service restart STACK/SERVICE\`"
 elif [ ! -s /var/lib/mysql/mariadb_upgrade_info ] && [ ! -s /var/lib/mysql/mysql_upgrade_info ]; then # see start.sh
 	echo 'orch-warning: its volume has no mariadb_upgrade_info, so it would refuse to start again'
 	echo "create that file with \`orch exec STACK/SERVICE mariadb-upgrade --user=mysql\`"

@@ -1,7 +1,8 @@
-# shellcheck shell=sh
+# shellcheck shell=sh source-path=SCRIPTDIR
 # Starts the server through the entrypoint of the official image, which only creates users and databases at the first
 # start. The file for --init-file does that at each one, before any client connects. The arguments go to mariadbd.
 set -e
+. "${0%/*}/passwords.sh"
 data=/var/lib/mysql
 
 refuse() {
@@ -11,12 +12,6 @@ refuse() {
 
 # series [FILE] prints 11.8 for 11.8.3-MariaDB, which may also have a build number, as in 11.8.3-1-MariaDB.
 series() { sed -n 's/^\(.* Ver \)\{0,1\}\([0-9]*\.[0-9]*\)\.[0-9-]*-MariaDB.*/\2/p' "$@"; }
-
-# hex OPTIONS... prints what od reads. A pipeline would hide its failure, and give a user an empty password.
-hex() {
-	bytes=$(od -An -v -tx1 "$@") || return
-	printf %s "$bytes" | tr -d ' \n'
-}
 
 # check_version exits unless the volume has no database, or one that is known to be of this series. A newer server would
 # change the files, so that a rollback couldn't read them.
@@ -48,13 +43,10 @@ statement() {
 	printf 'IF NOT @@skip_networking THEN '
 	printf '%s\n' "$ORCH_MARIADB_LOGINS" | while read -r user database file; do
 		account="'$user'@'%'"
-		password=$(cat "$file")
-		password_hex=$(printf %s "$password" | hex)
 		pattern=$(echo "$database" | sed 's/_/\\_/g')
-		alter="'ALTER USER \`$user\`@\`%\` IDENTIFIED BY PASSWORD '"
-		printf '%s; ' "CREATE DATABASE IF NOT EXISTS \`$database\`" "CREATE USER IF NOT EXISTS $account ACCOUNT LOCK" \
-			"EXECUTE IMMEDIATE CONCAT($alter, QUOTE(PASSWORD(x'$password_hex')), ' ACCOUNT UNLOCK')" \
-			"GRANT ALL ON \`$pattern\`.* TO $account"
+		printf '%s; ' "CREATE DATABASE IF NOT EXISTS \`$database\`" "CREATE USER IF NOT EXISTS $account ACCOUNT LOCK"
+		set_passwords "$user" "$file"
+		printf '%s; ' "GRANT ALL ON \`$pattern\`.* TO $account"
 	done
 	# Dumps and `orch exec` run as the system user mysql, and need no password.
 	printf '%s; ' 'CREATE USER IF NOT EXISTS mysql@localhost IDENTIFIED VIA unix_socket' \
@@ -63,7 +55,11 @@ statement() {
 }
 
 check_version
-(umask 077 && statement >/tmp/orch-init.sql)
+(
+	umask 077
+	statement >/tmp/orch-init.sql
+	printf %s "$other_passwords" >/tmp/orch-applied-passwords # for health.sh
+)
 
 # Only init scripts need root's password.
 root_password=$(hex -N 16 /dev/urandom)
