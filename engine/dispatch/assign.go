@@ -79,6 +79,7 @@ func (b builder) fullAssignment(t *api.Task) *api.Assignment {
 		as.TimeLeft = durationpb.New(time.Until(t.Deadline.AsTime()))
 	}
 	b.addFilesAndRights(as, svc, names, declared.GetCommand())
+	b.addOtherPasswords(as, svc, t.Revision)
 	b.addNetworks(as, svc, t)
 	b.addVolumes(as, svc, names)
 	b.addFilledFolders(as, t)

@@ -1,10 +1,13 @@
 package dispatch
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"unicode/utf8"
 
 	"orch/engine/api"
+	"orch/engine/control/reconcile"
 	"orch/engine/security/access"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -23,6 +26,22 @@ func (b builder) addFilesAndRights(
 	configFiles := b.renderConfigs(svc, as.Spec.GetConfigs(), names, values)
 	as.Files = slices.Concat(as.Files, configFiles, secretFiles)
 	return values
+}
+
+// addOtherPasswords lists in a database's file the other values of its secrets that it has to accept.
+func (b builder) addOtherPasswords(as *api.Assignment, svc *api.Service, revision *api.Revision) {
+	i := slices.IndexFunc(as.Files, func(f *api.TaskFile) bool { return f.Path == reconcile.OtherPasswordsFile })
+	if i < 0 {
+		return
+	}
+	list := as.Files[i]
+	for _, ref := range as.Spec.GetSecrets() {
+		for _, digest := range reconcile.OtherPasswords(revision, ref) {
+			if other := b.secret(svc, &api.FileRef{Name: ref.Name, Digest: digest}); other != nil {
+				list.Content = fmt.Appendf(list.Content, "%s %x\n", ref.Path, bytes.TrimRight(other.Content, "\n"))
+			}
+		}
+	}
 }
 
 // readSecrets returns the files of the secrets that have one, and the values of all secrets by name.

@@ -188,7 +188,8 @@ var may = map[string][]string{
 	"engine/dispatch": {
 		"engine/api", "engine/api/apiconnect", "engine/state", "engine/security/ca", "engine/api/packed", "engine/spec",
 		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale", "engine/security/access",
-		"engine/certs", // which pair a route with its own certificate serves
+		"engine/certs",             // which pair a route with its own certificate serves
+		"engine/control/reconcile", // which other passwords a database accepts
 	},
 	"engine/dispatch/tunnel": {"engine/api", "engine/api/apiconnect"},
 

@@ -40,6 +40,10 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 		return Reload{}
 	}
 	r := Reload{target: target, isProven: isProven, monitor: svc.Spec.Update.GetMonitor().AsDuration()}
+	if extended := withOtherPasswords(v, svc, target); extended != nil {
+		r.target = extended
+		r.Wake = now.Add(otherPasswordsInterval)
+	}
 	tasks := slices.SortedStableFunc(slices.Values(v.TasksOf(svc.Id)), func(a, b *api.Task) int {
 		return state.CompareSlots(a.SlotId, b.SlotId)
 	})
@@ -59,7 +63,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 			continue
 		}
 		switch {
-		case t.Revision.GetId() == target.Id:
+		case t.Revision.GetId() == r.target.Id:
 			r.checkProgress(t, v.Node(t.NodeId), now)
 		// Batches protect serving tasks from bad files. Neither proven files nor a task that isn't ready need that.
 		case isProven || !state.Ready(t):
