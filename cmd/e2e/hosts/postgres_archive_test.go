@@ -110,7 +110,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	a.refuses("The archive begins after 2000-01-01 13:00:00 UTC", pitr("restore", "2000-01-01T14:00+01", "--yes")...)
 	a.refuses("add --yes", pitr("restore", before)...)
 	a.follow("Look at the past")
-	a.orch("secret", "rotate", "shop/db-password")
+	a.orch("secret", "rotate", "shop/db-password", "--accept", "lockout")
 	a.orch(pitr("copy", before)...)
 	onCopy := []string{"exec", "shop/web", "sh", "-c", `psql "${DATABASE_URL%@*}@db-archive/postgres" -Atc "$0"`}
 	require.Equal(t, "1", a.orch(append(onCopy, "SELECT sum(id) FROM orders")...))

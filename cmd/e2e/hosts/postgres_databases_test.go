@@ -49,7 +49,7 @@ func TestPostgresDatabases(t *testing.T) {
 	rotate := func() {
 		t.Helper()
 		old := p.databaseURL("shop")
-		p.orch("secret", "rotate", "shop/db-shop-password")
+		p.orch("secret", "rotate", "shop/db-shop-password", "--accept", "lockout")
 		isComplete()
 		p.expectLockedOut("shop", old)
 	}

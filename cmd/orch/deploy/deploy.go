@@ -35,7 +35,7 @@ orch also asks before it takes one of these risks. Without a terminal, or with
 --yes, the release is refused unless --accept names the risk:
 
   empty-data     a service would start without the data that it has now
-  lockout        a password changes that a database only reads once
+  lockout        a database would refuse the password of its clients
   other-project  the stack was deployed from another repository or folder
   other-env      the stack has another --env-file, or its .env is missing
   second-stack   a clone's folder would give a running project a second stack

@@ -71,6 +71,7 @@ func (b *Builder) findLockouts(v state.View, old *api.StackSpec, d *Draft) (all 
 	}
 	stack := d.Release.Spec
 	for _, svc := range stack.Services {
+		all = append(all, findLibraryLockouts(v, old, svc)...)
 		image, isDatabase := officialDatabase(svc)
 		if !isDatabase {
 			continue
@@ -103,9 +104,7 @@ func (b *Builder) findLockouts(v state.View, old *api.StackSpec, d *Draft) (all 
 
 // officialDatabase returns the image of a service that leaves its passwords to that image.
 func officialDatabase(svc *api.ServiceSpec) (databaseImage, bool) {
-	isLibraryScript := func(f *api.FileRef) bool { return strings.HasPrefix(f.Path, "/opt/orch/") }
-	setsPasswordsItself := slices.ContainsFunc(svc.Task.Configs, isLibraryScript) // as postgres() and mariadb() do
-	if svc.Mode == api.ModeJob || setsPasswordsItself {
+	if svc.Mode == api.ModeJob || hasLibraryScripts(svc) {
 		return databaseImage{}, false
 	}
 	name, _, _ := strings.Cut(path.Base(spec.WithoutDigest(svc.Task.Image)), ":")
@@ -113,10 +112,11 @@ func officialDatabase(svc *api.ServiceSpec) (databaseImage, bool) {
 	return image, isKnown
 }
 
+// hasOfficialDatabase reports whether a stack runs an official image of a database, by itself or through the library.
 func hasOfficialDatabase(stack *api.StackSpec) bool {
 	return slices.ContainsFunc(stack.GetServices(), func(svc *api.ServiceSpec) bool {
 		_, isDatabase := officialDatabase(svc)
-		return isDatabase
+		return isDatabase || len(libraryPasswords(svc)) > 0
 	})
 }
 

@@ -17,6 +17,9 @@ func (d *Draft) warnOfRotationGaps() {
 	}
 	replaced := filter(d.Release.Spec.Services, d.replacesTasksOf)
 	for _, server := range replaced {
+		if hasLibraryScripts(server) {
+			continue // it either has no gap, or findLibraryLockouts reports that
+		}
 		clients := filter(replaced, func(svc *api.ServiceSpec) bool {
 			return slices.Contains(spec.Needs(svc), server.Name)
 		})
