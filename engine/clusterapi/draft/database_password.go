@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 	"orch/internal/shellwords"
 )
 
@@ -90,6 +91,9 @@ func (b *Builder) findLockouts(v state.View, old *api.StackSpec, d *Draft) (all 
 			}
 			id := spec.ServiceID(stack.Name, svc.Name)
 			steps := login.stepsToChange(id, before.Task)
+			if phrase.CauseOf(d.Release).GetCode() == phrase.RotateSecret("").Code {
+				steps += ". Then give orch the same password with --from FILE."
+			}
 			if !d.isRollback {
 				all = append(all, lockoutByChange(variable, id, steps))
 				continue

@@ -71,11 +71,7 @@ func (b *Builder) CheckRotation(ctx context.Context, stacks []string, value *api
 		if err != nil {
 			return err
 		}
-		risks := d.Risks(b.View(), nil, accepted)
-		for _, r := range risks {
-			r.Text += ". Then give orch the same password with --from FILE."
-		}
-		if err := RefuseRisks(risks); err != nil {
+		if err := RefuseRisks(d.Risks(b.View(), nil, accepted)); err != nil {
 			return err
 		}
 		if err := b.CheckPresence(ctx, d); err != nil {
