@@ -110,7 +110,6 @@ func (r *Report) complete(ctx context.Context, client clients.Cluster, p *proble
 		})
 		calls.Go(func() error {
 			p.RecentChecks = recentChecks(ctx, client, p)
-			p.OldScripts = fetchOldScripts(ctx, client, p.Info)
 			return nil
 		})
 	}

@@ -52,7 +52,6 @@ const (
 	CodeRoleShared       Code = "role_shared"  // several tasks have one of its single roles
 	CodeAuthStopped      Code = "auth_stopped" // the forward_auth service of one of its routes is stopped
 	CodeRequestsWorse    Code = "requests_worse"
-	CodeScriptsOutdated  Code = "scripts_outdated"
 	CodeInMaintenance    Code = "in_maintenance"
 
 	// Engines word these: see api.ServiceProblem.
@@ -94,7 +93,6 @@ const (
 	// These are about the patches that a stack's images may lack.
 	CodeImageOutdated  Code = "image_outdated"
 	CodeImageUnchecked Code = "image_unchecked"
-	CodeImageOld       Code = "image_old"
 )
 
 // Severity says how urgent a finding is. A higher value is more urgent.

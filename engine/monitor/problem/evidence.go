@@ -39,8 +39,6 @@ type Evidence struct {
 	RestoreAdvice map[string]string
 	// RecentChecks has the results of CheckStack for the stacks that have just been updated. Only clients gather it.
 	RecentChecks map[string][]*api.ServiceProblem
-	// OldScripts has the ids of the services whose scripts the library has fixed since. Only clients gather it.
-	OldScripts map[string]bool
 	// Undrained has the tasks of the drained nodes that have volumes.
 	Undrained []*api.Task
 	// Orphans has the copies that nodes have come back with after their volumes were recovered.

@@ -173,9 +173,6 @@ func TestDoctor(t *testing.T) {
 			web := p.Stacks[0].Services[0]
 			web.Autoscale, web.NextStart = &api.AutoscaleSpec{}, &api.NextStart{Node: "b"}
 		},
-		"service shop/web: a fix for its scripts": func(p *Evidence) {
-			p.OldScripts = map[string]bool{"shop/web": true}
-		},
 		"service shop/web: it has failed 22 of 52": func(p *Evidence) {
 			p.RecentChecks = map[string][]*api.ServiceProblem{"shop": {
 				{Service: "web", Code: api.SymptomRequestsFailing, Text: "it has failed 22 of 52", Advice: "roll back"},

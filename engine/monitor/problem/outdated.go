@@ -2,7 +2,6 @@ package problem
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +34,6 @@ func (ev *Evidence) examineStandings(add func(Finding)) {
 		examineGone(s.Stack, byStack[s.Stack], add)
 		ev.examineOutdated(s.Stack, byStack[s.Stack], add)
 		ev.examineUnchecked(s.Stack, byStack[s.Stack], add)
-		ev.examineOld(s.Stack, byStack[s.Stack], add)
 	}
 }
 
@@ -124,31 +122,6 @@ func (ev *Evidence) examineUnchecked(stack string, images []*api.ImageStanding, 
 			"make sure that the tag still exists, that nodes reach its registry, and that `orch registry ls` has a "+
 				"valid login if it needs one"))
 	}
-}
-
-func (ev *Evidence) examineOld(stack string, images []*api.ImageStanding, add func(Finding)) {
-	var texts, advice []string
-	for _, image := range images {
-		if !verdict.IsOldImage(image, ev.Now) {
-			continue
-		}
-		age := span.Coarse(ev.Now.Sub(image.CreatedAt.AsTime()))
-		if image.State == api.ImageBuilt {
-			texts = append(texts, fmt.Sprintf("the image of %s was built %s ago", prose.List(image.Services), age))
-			service := verdict.ServiceOfImage(image)
-			advice = append(advice, "deploy its playbook with --refresh "+service+" to build on a newer base")
-		} else {
-			texts = append(texts, fmt.Sprintf("%s is %s old, and its tag has no newer image", image.Image, age))
-			advice = append(advice, "find out whether the tag still gets patches, and otherwise deploy a newer one")
-		}
-	}
-	if len(texts) == 0 {
-		return
-	}
-	slices.Sort(advice)
-	f := stackNote(stack, CodeImageOld, texts, strings.Join(slices.Compact(advice), "; "))
-	f.hasNoEvent = true // an old image may need no patch
-	add(f)
 }
 
 func stackNote(stack string, code Code, problems []string, advice string) Finding {

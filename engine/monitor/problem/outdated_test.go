@@ -20,7 +20,7 @@ func TestNotesOnPatches(t *testing.T) {
 		code         Code // "": there is no finding
 		text, advice string
 	}{
-		"current": {image: &api.ImageStanding{State: api.ImageCurrent, CreatedAt: daysAgo(170)}},
+		"current": {image: &api.ImageStanding{State: api.ImageCurrent, CreatedAt: daysAgo(900)}},
 		"pinned":  {image: &api.ImageStanding{State: api.ImagePinned, CreatedAt: daysAgo(900)}},
 		"undated": {image: &api.ImageStanding{State: api.ImageBuilt}},
 		"outdated": {
@@ -45,14 +45,6 @@ func TestNotesOnPatches(t *testing.T) {
 		"failing for days": {
 			&api.ImageStanding{State: api.ImageUnchecked, FailingSince: daysAgo(3), Reason: "401"},
 			CodeImageUnchecked, "for 3d: 401", "`orch registry ls`",
-		},
-		"abandoned": {
-			&api.ImageStanding{State: api.ImageCurrent, CreatedAt: daysAgo(190)},
-			CodeImageOld, "app:1 is 190d old", "still gets patches",
-		},
-		"built long ago": {
-			&api.ImageStanding{State: api.ImageBuilt, CreatedAt: daysAgo(190)},
-			CodeImageOld, "web/proxy was built 190d ago", "--refresh web to",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
