@@ -128,7 +128,7 @@ func (c *call) setReplicas(s *api.ServiceSpec) {
 
 func hasMinZero(s *api.ServiceSpec) bool { return s.Autoscale != nil && s.Autoscale.Min == 0 }
 
-// warnIfNeverSleeps warns about a min of 0 that the service can't reach, and a sleep_after that has no effect.
+// warnIfNeverSleeps warns about a min of 0 that the service can't reach.
 func (b *stackBuilder) warnIfNeverSleeps(s *api.ServiceSpec, dependents []*api.ServiceSpec) {
 	if !hasMinZero(s) {
 		return
@@ -144,14 +144,9 @@ func (b *stackBuilder) warnIfNeverSleeps(s *api.ServiceSpec, dependents []*api.S
 	if spec.GetsRequests(s) || len(dependents) > 0 {
 		return // a request or a dependent service wakes it
 	}
-	const why = "it has no route or published port, and no service of the stack depends on it"
-	switch {
-	case a.Policy == "":
-		b.warn(a.Origin, "service %q never sleeps, because nothing could wake it: "+why+
-			"; add it to depends_on of the services that use it", s.Name)
-	case a.SleepAfter != nil:
-		b.warn(a.Origin, "service %q: sleep_after has no effect, because "+why+
-			"; down_after sets how long its last task stays", s.Name)
+	if a.Policy == "" {
+		b.warn(a.Origin, "service %q never sleeps, because nothing could wake it: it has no route or published port, "+
+			"and no service of the stack depends on it; add it to depends_on of the services that use it", s.Name)
 	}
 }
 

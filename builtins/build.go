@@ -147,8 +147,7 @@ func (c *call) dropUnusedPull(t *api.TaskSpec) {
 			pulls = true
 		}
 	}
-	if !pulls && t.Pull != api.PullMissing {
-		c.warn("pull", "pull has no effect on an image from build(); `orch deploy --rebuild` builds it again")
+	if !pulls {
 		t.Pull = api.PullMissing
 	}
 }

@@ -85,11 +85,6 @@ func decoder(name, returns, doc, example string, decode func([]byte) (any, error
 				c.errorf("text", "%v", err)
 				return nil, ErrReported
 			}
-			if name == "csv" {
-				for _, warning := range formats.CSVWarnings(x.([]any)) {
-					c.warn("text", "csv: "+warning)
-				}
-			}
 			return v, nil
 		},
 	}

@@ -19,8 +19,6 @@ func TestDecodeFuncs(t *testing.T) {
 		`csv("host,port\nx\n")`:           `csv: line 2: wrong number of fields`,
 		`env_file("A=1\nB='x y'")`:        `{"A": "1", "B": "x y"}`,
 		`json.decode("\ufeff[1]")`:        `[1]`,
-		`csv("a, b\n1, 2")`:               `csv: the column " b" has a space in its name`,
-		`csv("a,b\n1,\n,\n")`:             `csv: row 2 below the names has only empty values`,
 		`json.decode("[", 2)`:             `2`,
 		`json.decode("[\x00]\x00")`:       `json.decode: line 1: there are NUL bytes`,
 		`env_file("A=1\nB")`:              `env_file: line 2: want NAME=VALUE`,

@@ -2,7 +2,6 @@ package builtins
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"go.starlark.net/starlark"
@@ -84,17 +83,13 @@ func whyNoTag(t *api.TaskSpec) string {
 	}
 }
 
-// warnIfNeverRefreshed warns about what keeps a service's policy for refreshes from taking effect, or makes it risky.
+// warnIfNeverRefreshed warns about what keeps a service's policy for refreshes from taking effect.
 func (b *stackBuilder) warnIfNeverRefreshed(s *api.ServiceSpec) {
 	if s.Refresh == nil {
 		return
 	}
 	for _, image := range imagesWithTags(s) {
 		b.warnIfTagIsHeldBack(s, image)
-		if spec.HasData(s.Task) && !strings.ContainsAny(spec.TagOf(image), "0123456789") {
-			b.warn(s.Origin, "service %q: the tag of %q names no version, so a refresh may bring a major version "+
-				"that doesn't start on its data", s.Name, image)
-		}
 	}
 	for _, m := range s.Task.Mounts {
 		switch {

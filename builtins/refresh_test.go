@@ -54,7 +54,6 @@ func TestWarningsAboutRefreshes(t *testing.T) {
 		web + `"x:1", mounts = [mount("v", "/v")])]`:                         "",
 		web + `"x:1", mounts = [mount(volume("v", backup = False), "/v")])]`: `volume "v" has no backup`,
 		web + `"x:1", mounts = [bind("/srv/v", "/v")])]`:                     "host folder /srv/v",
-		web + `"x:alpine", ` + backedUp + `)]`:                               "names no version",
 	} {
 		run := &Run{}
 		evalWith(t, run, `stack("s", services = [`+services+")")

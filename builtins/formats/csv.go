@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -69,32 +68,6 @@ func CSV(text []byte) ([]any, error) {
 				separatorHint(columns, separator))
 		}
 	}
-}
-
-// CSVWarnings returns what is probably unintended in the result of CSV.
-func CSVWarnings(rows []any) (all []string) {
-	if len(rows) == 0 {
-		return nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(rows[0].(map[string]any))) {
-		if name != strings.TrimSpace(name) {
-			all = append(all, fmt.Sprintf("the column %q has a space in its name: remove the spaces around the "+
-				"separators, as they are part of names and values", name))
-			break
-		}
-	}
-	isEmpty := func(row any) bool {
-		for _, value := range row.(map[string]any) {
-			if value != "" {
-				return false
-			}
-		}
-		return true
-	}
-	if i := slices.IndexFunc(rows, isEmpty); i >= 0 {
-		all = append(all, fmt.Sprintf("row %d below the names has only empty values: remove it from the file", i+1))
-	}
-	return all
 }
 
 // detectSeparator returns a text's separator, and the text without the line that names it. Lines keep their numbers.

@@ -57,7 +57,6 @@ def worker(**args): return service("worker", image = "x", replicas = autoscale(m
 		{`db, web.with_(replicas = 1)`, `x.star:2:10: warning: service "db" never sleeps, because "web" needs it`},
 		{`db, web.with_(depends_on = [])`, `"db" never sleeps, because nothing could wake it`},
 		{`db, web, service("c", image = "x", env = {"A": web.url(80)})`, `"web", which may be asleep`},
-		{`db, web, worker(min = 0, policy = one, sleep_after = "1m")`, "sleep_after has no effect"},
 		{`db, web, worker(policy = typo)`,
 			"x.star:3:22: warning: a trial run of the scaling policy failed: s has no .requets field or method"},
 		{`db, web, worker(policy = half)`, "policy half returned 0.5 (float): a count is a whole number"},

@@ -142,7 +142,7 @@ stack("s", services = [
 	if a.Image != "build:." || a.Runtime != api.RuntimeDocker || a.Pull != api.PullMissing {
 		t.Errorf("a build: %v", a)
 	}
-	if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0].Message, "pull has no effect") {
+	if len(r.Warnings) > 0 {
 		t.Errorf("warnings: %v", r.Warnings)
 	}
 	if b.Build != nil || b.Image != "" || b.Sidecars[0].Task.Build != nil {

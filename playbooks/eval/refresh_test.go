@@ -21,7 +21,6 @@ def saved(): return mount(volume("data", backup = backup("offsite")), "/data")
 		`app("a"), app("b", "05:00-06:00")`:                                     "their hours don't overlap",
 		`app("a", mounts = [mount(volume("files", backup = False), "/files")])`: `its volume "files" has no backup`,
 		`app("a", mounts = [bind("/srv/a", "/files")])`:                         "can't back up its host folder /srv/a",
-		`app("a", image = "app:stable", mounts = [saved()])`:                    "names no version",
 	} {
 		t.Run(services, func(t *testing.T) {
 			files := map[string][]byte{"x.star": []byte(head + `stack("s", services = [` + services + "])\n")}
