@@ -60,6 +60,4 @@ func TestABackupKeyThatHasNoEffectIsReported(t *testing.T) {
 		_, err := newDisk(t).try(t, compose.Target{}, lines...)
 		require.ErrorContains(t, err, want)
 	}
-	got := newDisk(t).run(t, compose.Target{}, "db: ./data:/data", "volumes: {data: {x-orch-backup: offsite}}")
-	require.Contains(t, got.notes, "its x-orch-backup backs up nothing")
 }

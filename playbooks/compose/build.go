@@ -18,10 +18,6 @@ func (im *importer) readBuilds() {
 		if s.replaced || s.keys["build"] == nil {
 			continue
 		}
-		for _, x := range listOf(mapOf(s.keys["build"])["secrets"]) { // also if orch doesn't do the build
-			name, _ := im.secretSource(x)
-			im.isUsed[definitionKey{"secrets", name}] = true
-		}
 		if im.readBuild(s) {
 			built[im.imageName(s)] = s
 		}
@@ -82,7 +78,9 @@ func (im *importer) buildIfMissing(s *service) bool {
 	im.buildable = append(im.buildable, s.nameInStack)
 	choice := im.steps.buildChoice(s)
 	if choice.Instead == "" {
-		im.note(at, "%s", choice.Note)
+		if choice.Note != "" {
+			im.note(at, "%s", choice.Note)
+		}
 		return false
 	}
 	b := im.steps.supportedBuild(s)
@@ -96,8 +94,7 @@ func (im *importer) buildIfMissing(s *service) bool {
 	return true
 }
 
-// useBuild replaces the image of a service with a build. It drops the pull policy, which has no effect on a build and
-// would only cause a warning.
+// useBuild replaces the image of a service with a build. It drops the pull policy, which has no effect on a build.
 func (im *importer) useBuild(s *service, image node) {
 	if im.options.Deploy { // the variables in its name stay params, as scripts may set them
 		im.markUsed(scalar(s.keys["image"]))

@@ -21,7 +21,7 @@ const builtLabel = "orch-built-"
 // BuildChoice says what a service with both build and image runs.
 type BuildChoice struct {
 	Instead string // the image in whose place it is built; "": it runs its image
-	Note    string
+	Note    string // "": it does what Compose does
 }
 
 // ChooseBuilds sets Builds. next and buildable are the result of an import without a target. lookUp asks the cluster
@@ -45,7 +45,7 @@ func (t *Target) ChooseBuilds(
 		case t.isBuilt(image) && s.Task.Pull != api.PullAlways: // Compose would find the image that it has built
 			choices[image] = chooseBuild(image, "it wasn't found when it was first deployed")
 		case slices.Contains(t.pulledFor(programs, image), image): // it is deployed, so it exists
-			choices[image] = choosePull(image)
+			choices[image] = BuildChoice{}
 		default:
 			undecided.Services = append(undecided.Services, imageQuery(s, s.Task.Pull))
 		}
@@ -84,7 +84,7 @@ func imageQuery(program *api.ServiceSpec, pull string) *api.ServiceSpec {
 func (t *Target) choiceAfterLookup(programs []*api.ServiceSpec, l *api.ImageLookup) (BuildChoice, error) {
 	why := cmp.Or(l.Problem, l.Unknown)
 	if why == "" {
-		return choosePull(l.Image), nil
+		return BuildChoice{}, nil
 	}
 	// Replacing a deployed image takes a definite answer, or an outage would deploy somebody's working tree.
 	noNodeResponded := l.Unknown != ""
@@ -106,10 +106,6 @@ func chooseBuild(image, why string) BuildChoice {
 	return BuildChoice{Instead: image, Note: fmt.Sprintf("the image %s is built from your source, because %s: to use "+
 		"a published one whenever there is one, set `pull_policy: always`, or to always build it, `pull_policy: build`",
 		image, why)}
-}
-
-func choosePull(image string) BuildChoice {
-	return BuildChoice{Note: "the existing image " + image + " is used: to build it instead, set `pull_policy: build`"}
 }
 
 // isBuilt reports whether the deployed stack runs a build in place of an image.
@@ -155,12 +151,8 @@ func (im *importer) markBuilt(s *service, image string) {
 
 // buildChoice returns what a service with both build and image runs. Unless ChooseBuilds has decided, it is the image.
 func (im *importer) buildChoice(s *service) BuildChoice {
-	if choice := im.options.Target.Builds[s.nameInStack]; choice != (BuildChoice{}) {
-		return choice
-	}
 	if !im.options.Deploy {
 		return BuildChoice{Note: buildLeftOutNote}
 	}
-	return BuildChoice{Note: "`orch deploy` only builds the image if neither the nodes nor its registry have it: " +
-		"to always build it, add `pull_policy: build`"}
+	return im.options.Target.Builds[s.nameInStack]
 }

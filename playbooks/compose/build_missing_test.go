@@ -76,7 +76,7 @@ func TestAMissingImageIsBuilt(t *testing.T) {
 		stack, notes := withLookup(t, c.lookup, c.releases...)
 		builds := spec.Builds(stack)
 		if c.isBuilt && (len(builds) != 1 || len(builds[0].Services) != 3) || !c.isBuilt && len(builds) > 0 ||
-			strings.Contains(notes, "is built from") != c.isBuilt || strings.Count(notes, "`pull_policy: build`") != 1 {
+			strings.Contains(notes, "is built from") != c.isBuilt {
 			t.Errorf("%s: it has %d builds, and says\n%s", name, len(builds), notes)
 		}
 	}

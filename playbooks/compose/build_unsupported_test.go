@@ -72,9 +72,8 @@ func TestAnUnsupportedBuildNeedsItsImage(t *testing.T) {
 	}
 }
 
-func TestTheSecretOfAnUnsupportedBuildIsNotCalledUnused(t *testing.T) {
+func TestTheMissingSecretOfABuildIsNamed(t *testing.T) {
 	const text = "services: {web: {build: {context: ., secrets: [s]}}}\nsecrets: {s: {file: s.txt}}"
 	notes := notesOf(forRun(t, text, nil, compose.Target{}, "Dockerfile", "FROM scratch"))
 	require.Contains(t, notes, "s.txt is missing")
-	require.NotContains(t, notes, "no service uses it")
 }

@@ -179,7 +179,7 @@ func (im *importer) readEmptyEntrypoint(s *service) {
 		s.args["entrypoint"] = s.args["command"]
 		delete(s.args, "command")
 	} else {
-		im.todo(below(s.path, "entrypoint"), "an empty entrypoint makes Docker run the image's command without the "+
-			"image's entrypoint, but orch runs both: write the program as entrypoint")
+		im.refuse(below(s.path, "entrypoint"), "an empty entrypoint makes Docker run the image's command without the "+
+			"image's entrypoint, but orch would run both: write the program as entrypoint")
 	}
 }

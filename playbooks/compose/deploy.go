@@ -51,7 +51,7 @@ func (im *importer) readDeployMode(s *service, at []string, name string) {
 	case "replicated", "replicated-job":
 		return // that is the default, and findJobs has marked the job
 	default:
-		im.todo(at, "orch has no mode %q", name)
+		im.refuse(at, "orch has no mode %q: use replicated, global or replicated-job", name)
 	}
 }
 

@@ -110,7 +110,6 @@ func (im *importer) declaredSecret(name string, from []string, site SecretSite) 
 		s.name = im.substitute(root, as)
 	}
 	im.addSecret(s, "", name)
-	im.isUsed[definitionKey{"secrets", name}] = true
 	im.secrets.declared[name] = s
 	return s
 }
@@ -127,7 +126,6 @@ func (im *importer) readConfigs(s *service, at []string, v any) {
 			continue
 		}
 		target = cmp.Or(target, text("/"+name))
-		im.isUsed[definitionKey{"configs", name}] = true
 		c := im.newConfig(s, declaredConfigSource(name), target)
 		for key, v := range im.supportedKeys(root, definition) {
 			here := below(root, key)

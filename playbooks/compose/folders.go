@@ -19,7 +19,6 @@ func (im *importer) mountProjectPath(s *service, m mounted) {
 	case kind == asVolume:
 		im.mountAsVolume(s, d, m)
 	case kind == asConfigs:
-		im.noteChange(m, "")
 		im.steps.addConfigs(s, d, m)
 	case found == nil && isSettings(m.path) && deployed == nil:
 		// Docker would put an empty folder in the place of a file such as nginx.conf.
@@ -41,7 +40,6 @@ func (im *importer) mountAsVolume(s *service, d *store, m mounted) {
 		im.noteVolume(d, m, name)
 	}
 	im.noteHidden(d, m, name)
-	im.noteChange(m, name)
 	im.addMount(s, m, fn("mount", volume, m.target))
 }
 
@@ -49,7 +47,6 @@ func (im *importer) mountAsVolume(s *service, d *store, m mounted) {
 func (im *importer) bindLocal(s *service, m mounted, d *store, deployed *api.Mount) {
 	im.noteBind(m, d, deployed)
 	m.create = m.create && im.mayCreate(m, d, deployed)
-	im.noteChange(m, im.onHost(d.path))
 	im.steps.addBind(s, m, im.inFolder(d.path))
 }
 
@@ -66,14 +63,11 @@ func (im *importer) mayCreate(m mounted, d *store, deployed *api.Mount) bool {
 
 // noteBind says what it takes to mount a path of the project from the node.
 func (im *importer) noteBind(m mounted, d *store, deployed *api.Mount) {
-	limit := limitOf(im.onDisk(d))
-	hasOutgrownConfigs := limit != "" && deployed == nil && im.wasConfigs(d, m)
 	if im.options.Target.Local {
-		if hasOutgrownConfigs {
-			im.note(m.at, "%s has outgrown configs (%s), so it is mounted from this machine", m.value, limit)
-		}
 		return
 	}
+	limit := limitOf(im.onDisk(d))
+	hasOutgrownConfigs := limit != "" && deployed == nil && im.wasConfigs(d, m)
 	switch {
 	case hasOutgrownConfigs: // the nodes don't have the folder, so working tasks would lose their files
 		im.problem(m.at, "%s is deployed as configs, but has outgrown them (%s): copy it into the image, or put "+
@@ -125,12 +119,8 @@ func (im *importer) noteVolume(d *store, m mounted, name string) {
 	case !isEmpty(im.onDisk(d)):
 		im.note(m.at, "the volume %s still replaces the folder %s, so tasks don't see the files in that folder: "+
 			"see `orch volume import --help`", name, m.value)
-	case im.hasFiles(name):
-		im.note(m.at, "%s is empty or missing, so the volume %s keeps its files", m.value, name)
 	case d.hasClusterVolume && im.options.Target.Local:
 		im.note(m.at, "the volume %s still replaces the folder %s, as it has the data of earlier runs", name, m.value)
-	default:
-		im.note(m.at, "the volume %s replaces the folder %s", name, m.value)
 	}
 }
 

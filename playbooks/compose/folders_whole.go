@@ -34,12 +34,10 @@ func (im *importer) startsWithFiles(d *store) bool {
 
 // filledVolume returns the volume that starts with the files of a folder.
 func (im *importer) filledVolume(s *service, d *store, m mounted) node {
-	if m.readOnly {
-		im.note(m.at, "the volume %s replaces the folder %s, because another mount writes to that", d.volume, m.value)
-	} else if im.options.Deploy {
+	if !m.readOnly && im.options.Deploy {
 		im.note(m.at, "the volume %s has the files of %s and keeps what tasks write, so they stay on their nodes: "+
 			"add :ro if nothing writes there", d.volume, m.value)
-	} else {
+	} else if !m.readOnly {
 		im.note(m.at, "the volume %s starts with the files of %s and keeps what tasks write, so later changes to that "+
 			"folder don't reach it: copy them with `orch cp`, or add :ro if nothing writes there", d.volume, m.value)
 	}

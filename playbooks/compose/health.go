@@ -43,8 +43,7 @@ func (im *importer) readHealthcheck(s *service, at []string, v any) {
 	case test == nil:
 		return // the image's health check applies, or healthCommand has reported an error
 	case s.isJob:
-		im.note(at, "a job ends, so it has no health check")
-		return
+		return // it ends, so nothing waits for it to be healthy
 	}
 	im.steps.setHealthcheck(s, test, options)
 }

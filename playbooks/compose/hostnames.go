@@ -144,12 +144,7 @@ func (im *importer) addClaim(name text, c claim) {
 		return
 	}
 	plain, known := im.vars.resolve(name)
-	if !known {
-		im.note(c.at, "%s has no value, so other services can't resolve this name: set it in .env",
-			im.vars.source(name))
-		return
-	}
-	if plain == "" {
+	if !known || plain == "" {
 		return
 	}
 	if used := im.vars.used(name); len(used) > 0 {

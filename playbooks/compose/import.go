@@ -39,9 +39,8 @@ type importer struct {
 	// What the playbook declares.
 	names    names
 	secrets  secrets
-	objects  map[string]*object     // by "KIND NAME"
-	isUsed   map[definitionKey]bool // the project's networks, volumes, secrets and configs that a service uses
-	declared []*object              // those with a variable, in the order of their first use
+	objects  map[string]*object // by "KIND NAME"
+	declared []*object          // those with a variable, in the order of their first use
 	configs  []configUse
 	profiles []*profile
 	routes   routes
@@ -117,7 +116,7 @@ func newImporter(p *Project, o Options, notParams map[string]bool) *importer {
 	im := &importer{
 		project: p, options: o, names: names{}, byName: map[string]*service{}, static: map[string]*service{},
 		objects: map[string]*object{}, noted: map[noteKey]int{}, files: map[string][]byte{}, secrets: newSecrets(),
-		claimsByName: map[string][]claim{}, mentioned: map[mention]bool{}, isUsed: map[definitionKey]bool{},
+		claimsByName: map[string][]claim{}, mentioned: map[mention]bool{},
 		buildVariables: map[string]string{},
 		vars: &variables{
 			byName: map[string]*variable{}, values: p.Values, substituted: map[string]bool{}, notParams: notParams,
@@ -163,7 +162,7 @@ func convert(p *Project, o Options, notParams map[string]bool) *importer {
 	im.markPrivateConfigs()
 	im.readBuilds()
 	im.moveSidecars()
-	im.noteUnusedObjects()
+	im.checkUnusedVolumes()
 	if len(im.services) == 0 {
 		im.problem(nil, "the project has no services")
 	}

@@ -26,7 +26,6 @@ type Project struct {
 	// Profiles are those that .env turns on.
 	Profiles []string
 	Home     string // folder of the user, which ~ means
-	Notes    []Note // on how its files were merged
 	// Open returns a file or folder of the project, by its path from the project's folder, or nil.
 	Open func(path string) *Found
 	// ReadEnv adds the variables of an env_file to values. Those of lookup win where the file uses variables.

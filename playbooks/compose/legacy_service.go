@@ -71,7 +71,7 @@ func (l *legacy) buildCaches(at []string, v any) []string {
 
 // buildChoice promises no build on old engines, which can't look up whether an image exists.
 func (l *legacy) buildChoice(s *service) BuildChoice {
-	if l.target.OldEngines && l.target.Builds[s.nameInStack] == (BuildChoice{}) {
+	if _, isChosen := l.target.Builds[s.nameInStack]; l.target.OldEngines && !isChosen {
 		return BuildChoice{Note: buildLeftOutNote}
 	}
 	return l.importer.buildChoice(s)

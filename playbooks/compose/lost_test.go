@@ -37,7 +37,7 @@ var samples = map[string]string{
 }
 
 // withoutEffect are the keys that Compose itself ignores when it starts a container on Linux.
-var withoutEffect = []string{"attach", "cpu_percent", "credential_spec", "develop", "isolation"}
+var withoutEffect = []string{"attach", "cpu_percent", "cpu_period", "credential_spec", "develop", "isolation"}
 
 // TestNothingIsLost adds each key of a service to a small project. The playbook changes, or a note or an error names
 // the key's line.

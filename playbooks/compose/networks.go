@@ -68,12 +68,8 @@ func (im *importer) isCustomized(root []string) bool {
 
 // composeName returns the name by which other projects join one of the project's networks, or nil if it has none.
 func (im *importer) composeName(root []string) node {
-	at := below(root, "name")
-	name := scalar(im.defined(at))
-	switch plain, known := im.vars.resolve(name); {
-	case !known:
-		im.note(at, "%s has no value, so other projects can't join the network by this name", im.vars.source(name))
-	case plain != "":
+	name := scalar(im.defined(below(root, "name")))
+	if plain, known := im.vars.resolve(name); known && plain != "" {
 		return name
 	}
 	return nil
@@ -97,7 +93,7 @@ func (im *importer) readNetworkMode(s *service, at []string, name string) {
 	case name == "bridge", name == "default":
 		im.note(at, "network_mode %s is left out: the service joins the stack's default network", name)
 	default:
-		im.todo(at, "network_mode %q: join a network of the stack", name)
+		im.refuse(at, "orch has no network_mode %q: write service:NAME, or join a network of the stack", name)
 	}
 }
 
@@ -114,7 +110,6 @@ func (im *importer) network(name string) node {
 	}
 	o := &object{at: im.place(root)}
 	im.objects["network "+name] = o
-	im.isUsed[definitionKey{"networks", name}] = true
 	c := fn("network", as)
 	for key, v := range im.supportedKeys(root, definition) {
 		here := below(root, key)

@@ -51,6 +51,16 @@ func (im *importer) todo(path []string, format string, args ...any) {
 	}
 }
 
+// refuse reports what would lose data or run wrongly if it were left out. An import makes it a comment instead, as
+// somebody can still edit that playbook.
+func (im *importer) refuse(path []string, format string, args ...any) {
+	if im.options.Deploy {
+		im.problem(path, "%s: %s", shown(path[:min(2, len(path))]), fmt.Sprintf(format, args...))
+		return
+	}
+	im.todo(path, format, args...)
+}
+
 // reportMissing reports a file that doesn't exist. what says what it is for, in the playbook.
 func (im *importer) reportMissing(path []string, file, what string) {
 	if im.options.Deploy {

@@ -1,7 +1,5 @@
 package compose
 
-import "strings"
-
 // object is a network, a volume, a config or a dict that the playbook declares before the services.
 type object struct {
 	ident    string // its variable; "": services repeat its value, as for a volume that only has a name
@@ -46,24 +44,14 @@ func (im *importer) external(definition any, name string) (bool, text) {
 	return false, as
 }
 
-// definitionKey names a definition in a section of the project, such as volumes.
-type definitionKey struct{ section, name string }
-
-// noteUnusedObjects makes notes of what no service uses.
-func (im *importer) noteUnusedObjects() {
-	for _, section := range []string{"networks", "volumes", "secrets", "configs"} {
-		for _, name := range im.keysInOrder([]string{section}, mapOf(im.model[section])) {
-			isImplicit := section == "networks" && name == "default" // services are on it without naming it
-			if im.isUsed[definitionKey{section, name}] || isImplicit {
-				continue
-			}
-			at := []string{section, name}
-			if section == "volumes" && hasBackupKey(im.defined(at)) {
-				im.note(at, "volume %s is left out: no service uses it, so its %s backs up nothing; for a folder, "+
-					"put the key in its mount, written as %s", name, backupKey, backupMountExample)
-				continue
-			}
-			im.note(at, "%s %s is left out: no service uses it", strings.TrimSuffix(section, "s"), name)
+// checkUnusedVolumes refuses a backup of a volume that no service uses, as its owner would rely on it.
+func (im *importer) checkUnusedVolumes() {
+	for _, name := range im.keysInOrder([]string{"volumes"}, mapOf(im.model["volumes"])) {
+		at := []string{"volumes", name}
+		isUsed := im.objects["volume "+name] != nil
+		if !isUsed && !isUnset(mapOf(im.defined(at))[backupKey]) {
+			im.refuse(at, "no service uses it, so its %s backs up nothing: remove the key, or for a folder, put it in "+
+				"the mount, written as %s", backupKey, backupMountExample)
 		}
 	}
 }

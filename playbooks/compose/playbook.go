@@ -58,7 +58,7 @@ func (im *importer) playbook() *Playbook {
 		Lines:     p.lines,
 		Files:     im.files,
 		Secrets:   im.neededSecrets(),
-		Notes:     sortedNotes(slices.Concat(im.project.Notes, im.notes, UnsetVariables(im.vars.unset))),
+		Notes:     sortedNotes(slices.Concat(im.notes, UnsetVariables(im.vars.unset))),
 		Params:    im.describeParams(),
 		Variables: im.otherVariables(),
 		Unset:     im.unset,

@@ -130,8 +130,6 @@ func (im *importer) addPort(s *service, at []string, c *call, published any) {
 		// ${PORT:-80}:80 and 80:80 are printed differently, but would conflict.
 		current := im.withCurrentValues(c)
 		if s.ports[current] {
-			im.note(at, "the port %s is published twice with the current values, so the second entry is left out",
-				im.substitute(at, published))
 			return
 		}
 		s.ports[current] = true

@@ -45,12 +45,10 @@ func (im *importer) readLabels(s *service) {
 		switch {
 		case !ok || !im.routes.isReplaced: // if Traefik stays, it reads its labels
 			d = append(d, part{key: text(p.name), value: valueOrEmpty(p), at: im.place(p.path)})
-		case kind == "enable", kind == "http":
-			continue // findRoutes has read them
 		case kind == "tcp", kind == "udp":
 			im.todo(p.path, "%s: publish the port under `ports:` instead", p.name)
 		default:
-			im.note(p.path, "%s is left out: routes have no such setting", p.name)
+			continue // findRoutes has read those that mean something for a route
 		}
 	}
 	if len(d) > 0 {

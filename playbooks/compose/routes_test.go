@@ -258,10 +258,6 @@ func TestRoutesAreNoMoreOpenThanTraefik(t *testing.T) {
 		if err != nil {
 			t.Fatalf("case %d: %v\n%s", n, err, made.Text)
 		}
-		isOff := strings.Contains(string(made.Text), `tls = "off"`)
-		if isOff && !strings.Contains(fmt.Sprint(made.Notes), `tls = "off"`) {
-			t.Fatalf("case %d: plain HTTP isn't announced\n%s", n, made.Text)
-		}
 		for _, option := range []string{"forward_auth =", "rate_limit =", "compress ="} {
 			carried[option] += min(1, strings.Count(string(made.Text), option))
 		}

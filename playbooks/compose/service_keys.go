@@ -156,9 +156,7 @@ func (im *importer) readSimpleKey(s *service, key string, at []string, v any) {
 	case "cpu_quota":
 		im.readCPUQuota(s, at, v)
 	case "cpu_period":
-		if isUnset(s.keys["cpu_quota"]) {
-			im.note(at, "cpu_period is left out: it has no effect without cpu_quota")
-		}
+		return // it only has an effect with cpu_quota, which reads it
 	case "platform":
 		im.readPlatform(s, at, v)
 	case "pull_policy":

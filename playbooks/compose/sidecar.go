@@ -133,12 +133,9 @@ func (im *importer) noteSidecarLosses(s, main *service) {
 		im.todo(s.path, "it shares the network of %s, so it is a sidecar, which runs without its own %s",
 			main.name, strings.Join(lost, ", "))
 	}
-	if s.args["pull"] == nil && main.args["pull"] != nil {
-		im.note(s.path, "a sidecar has the pull policy of its service, %s", main.name)
-	}
 	if s.isJob {
-		im.todo(s.path, "it is meant to run to completion, but a sidecar of %s is restarted whenever it exits",
-			main.name)
+		im.refuse(s.path, "it is meant to run to completion, but a sidecar of %s is restarted whenever it exits: "+
+			"remove its network_mode, and let it reach %[1]s by name", main.name)
 	}
 	if main.args["mounts"] != nil || main.args["secrets"] != nil || main.args["configs"] != nil {
 		im.note(s.path, "%s and its sidecars have each other's mounts, secret files and configs", main.name)

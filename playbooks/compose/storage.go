@@ -73,7 +73,7 @@ func (im *importer) translateMount(s *service, m mounted) {
 		im.problem(m.at, "a volume whose name is one letter is taken for a Windows drive: give the volume a longer "+
 			"name")
 	case m.kind != "bind" && m.kind != "volume":
-		im.todo(m.at, "%s can't be mounted as %s", m.value, m.kind)
+		im.refuse(m.at, "%s can't be mounted as %s: use a volume or a bind", m.value, m.kind)
 	case m.isAnonymous():
 		im.mountAnonymous(s, m)
 	case m.kind == "volume":
@@ -88,7 +88,6 @@ func (im *importer) translateMount(s *service, m mounted) {
 func (im *importer) mountAnonymous(s *service, m mounted) {
 	d := im.storage().anonymous[anonymousKey{m.owner, m.place.target}]
 	name := im.steps.volumeOf(d, m.at)
-	im.noteChange(m, name)
 	im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
 }
 
@@ -102,9 +101,6 @@ func (im *importer) mountNamed(s *service, m mounted) {
 
 // mountHostPath mounts an absolute path of the node, or a source that depends on a required param.
 func (im *importer) mountHostPath(s *service, m mounted) {
-	if strings.HasSuffix(m.value, "/docker.sock") {
-		im.note(m.at, "Docker's socket gives it root access to its node")
-	}
 	first, _ := utf8.DecodeRuneInString(string(m.source))
 	if IsUse(first) && !m.known { // it starts with a variable, as ${ROOT:?}/data does
 		im.vars.uses[UseIndex(first)].v.kind = "path" // so that Playbook.Examples gives it an absolute path
@@ -123,9 +119,6 @@ func (im *importer) bindHostPath(s *service, m mounted) {
 	isDeployedWithoutCreate := deployed != nil && deployed.Source == m.value && !deployed.Create
 	if m.create && isDeployedWithoutCreate {
 		m.create = im.isMissingOnNode(m.value)
-	}
-	if m.known && !im.vars.hasTaskAttribute(m.source) { // otherwise there is no single path to compare
-		im.noteChange(m, m.value)
 	}
 	im.steps.addBind(s, m, m.source)
 }

@@ -48,7 +48,7 @@ func (im *importer) isBindOf(deployed *api.Mount, d *store) bool {
 		return true
 	}
 	// The stack may have been deployed from another checkout. So in this place, any source that ends in /data counts as
-	// ./data. That only keeps the mount a bind: noteChange tells the user if its path changes.
+	// ./data. That only keeps the mount a bind: the plan tells the user if its path changes.
 	return strings.HasSuffix(deployed.Source, "/"+d.path)
 }
 
@@ -161,18 +161,6 @@ func (st *storage) isInnermostMount(at mountPlace, file string) bool {
 		}
 	}
 	return true
-}
-
-// noteChange notes that a mount no longer has the data that it has in the deployed stack. source is its volume or its
-// path on the node, or "" for configs.
-func (im *importer) noteChange(m mounted, source string) {
-	deployed := im.storage().deployedMounts[m.place]
-	switch {
-	case deployed.GetType() == api.MountVolume && deployed.Source != source:
-		im.note(m.at, "%s no longer has the data of the volume %s, which is kept", m.place.target, deployed.Source)
-	case deployed.GetType() == api.MountBind && path.Clean(deployed.Source) != path.Clean(source):
-		im.note(m.at, "%s no longer has the data in %s on the node", m.place.target, deployed.Source)
-	}
 }
 
 // noteSkippedVolume notes a volume that a store may have had, but doesn't get, unless another store has got it.

@@ -118,8 +118,8 @@ func TestVolumeNamesDependOnlyOnTheirPaths(t *testing.T) {
 func TestKindsOfNewMounts(t *testing.T) {
 	d := newDisk(t, "data/.gitkeep", "state/db.json", "app.db", "Caddyfile", "src/main.c", "a.conf", "../a.conf")
 	for _, c := range []struct{ volume, at, here, elsewhere, note string }{
-		{"./new:/x", "/x", "bind ./new create", "volume new", "replaces the folder"},
-		{"./data:/x", "/x", "bind ./data", "volume data", "replaces the folder"},
+		{"./new:/x", "/x", "bind ./new create", "volume new", ""},
+		{"./data:/x", "/x", "bind ./data", "volume data", ""},
 		{"./state:/x", "/x", "bind ./state", "volume state", "has the files of ./state"},
 		{"./Caddyfile:/x", "/x", "bind ./Caddyfile", "config Caddyfile rw", "is lost when it is replaced"},
 		{"./app.db:/x", "/x", "bind ./app.db", "bind ./app.db", "constraints: [node.hostname == NODE]"},
@@ -178,7 +178,7 @@ func TestDataOfEarlierRuns(t *testing.T) {
 			[]string{"new: ./data:/d", "blog: ./blog/data:/d"},
 			at{"new:/d": "bind ./data create", "blog:/d": "volume data"}, ""},
 		"the path has changed": {compose.Target{Stack: two}, []string{"shop: ./other:/d"},
-			at{"shop:/d": "bind ./other create"}, "no longer has the data of the volume shop-data"},
+			at{"shop:/d": "bind ./other create"}, ""},
 		"the target has changed": {compose.Target{Stack: two}, []string{"shop: ./shop/data:/e"},
 			at{"shop:/e": "volume shop-data"}, ""},
 		"a service is renamed": {compose.Target{Stack: deployed("old:/d volume data")}, []string{"new: ./data:/d"},
@@ -188,7 +188,7 @@ func TestDataOfEarlierRuns(t *testing.T) {
 		"a declared volume stays with its service": {
 			compose.Target{Stack: deployed("a:/d volume data", "b:/d volume data")},
 			[]string{"a: data:/d", "b: ./data:/d", "volumes: {data: }"},
-			at{"a:/d": "volume data", "b:/d": "bind ./data create"}, "no longer has"},
+			at{"a:/d": "volume data", "b:/d": "bind ./data create"}, ""},
 		"a host's folder needs no new task": {compose.Target{Stack: deployed("a:/d bind /usr")},
 			[]string{"a: /usr:/d"}, at{"a:/d": "bind /usr"}, ""},
 		"the stack was removed": {compose.Target{Volumes: kept{"data": {"blog"}, "shop-data": {"shop"}}},

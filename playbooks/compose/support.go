@@ -27,6 +27,8 @@ type Row struct {
 	Text    string // the counterpart, the reason, or what to do instead
 }
 
+const subpathKey = "services.*.volumes.volume.subpath"
+
 // Support returns the rows for all keys of the Compose Specification.
 func Support() []Row {
 	return slices.Concat(projectRows, serviceRows, buildRows, deployRows, objectRows)
@@ -249,7 +251,7 @@ var serviceRows = []Row{
 	{"services.*.volumes.volume", Mapped, "mount()"},
 	{"services.*.volumes.volume.labels", Ignored, "volumes have no labels"},
 	{"services.*.volumes.volume.nocopy", Ignored, "a new volume gets the files of the image"},
-	{"services.*.volumes.volume.subpath", Todo, "use a volume of its own"},
+	{subpathKey, Todo, "use a volume of its own"},
 	{"services.*.volumes_from", Mapped, "the mounts of those services, without the volumes of their images"},
 	{"services.*.working_dir", Mapped, "workdir"},
 }

@@ -70,6 +70,8 @@ func (im *importer) checkKey(at []string, value any) bool {
 		if !isHarmless {
 			im.note(at, "%s is left out: %s", ownKey(at), row.Text)
 		}
+	case name == subpathKey: // without it, services that are meant to have separate folders would write to one
+		im.refuse(at, "%s: %s", key, row.Text)
 	case row.Outcome == Todo:
 		im.todo(at, "%s: %s", key, row.Text)
 	default:

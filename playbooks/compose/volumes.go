@@ -15,7 +15,6 @@ func (im *importer) volume(name string) node {
 	root := []string{"volumes", name}
 	o := &object{value: text(objectName(name)), at: im.place(root)}
 	im.objects["volume "+name] = o
-	im.isUsed[definitionKey{"volumes", name}] = true
 	definition := im.defined(root)
 	external, as := im.external(definition, name)
 	c := fn("volume", text(objectName(name)))
@@ -37,9 +36,8 @@ func (im *importer) volume(name string) node {
 	if external { // it exists already, so its driver and options don't apply
 		c = fn("volume", as).with("external", word("True"))
 	} else if im.vars.hasTaskAttribute(as) {
-		// Swarm would give each task its own volume, but deployed stacks have their data in the single one.
-		im.note(below(root, "name"), "the template in the name of the volume %s has no effect, so tasks don't get "+
-			"one each: for separate, empty volumes, put it in the mount, as in %[1]s-{{.Task.Slot}}:/data", name)
+		im.refuse(below(root, "name"), "its tasks would share one volume despite the template in its name: remove "+
+			"`name` to share it, or for separate, empty volumes, write the mount as %s-{{.Task.Slot}}:/data", name)
 	}
 	c.with("renamed_from", im.renamedFrom(root, definition))
 	c.with("formerly", im.steps.formerly(root, definition)).with("backup", im.backup(root, definition))

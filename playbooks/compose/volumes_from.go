@@ -12,11 +12,12 @@ func (im *importer) readVolumesFrom(s *service, at []string, v any) {
 		from := strings.TrimSuffix(strings.TrimSuffix(im.substitute(at, x), ":ro"), ":rw")
 		switch {
 		case strings.HasPrefix(from, "container:"):
-			im.todo(at, "volumes_from %s: mount the same volumes, as external ones", from)
+			im.refuse(at, "volumes_from %s: mount the same volumes, as external ones", from)
 		case im.byName[from] == nil:
 			im.problem(at, "%s has the volumes of %q, which isn't in the project", s.name, from)
-		default:
-			im.note(at, "volumes_from has only the mounts that the file gives %s, not the volumes of its image", from)
+		case len(im.offeredMounts(im.byName[from], map[*service][]mounted{})) == 0:
+			im.refuse(at, "%s lists no volumes, and volumes_from doesn't share the VOLUMEs of an image: add their "+
+				"paths to `volumes:` of %[1]s", from)
 		}
 	}
 	for _, m := range im.inheritedMounts(s, map[*service][]mounted{}) {
@@ -41,7 +42,7 @@ func (im *importer) inheritedMounts(s *service, seen map[*service][]mounted) (al
 		if from == nil {
 			continue // readVolumesFrom reports it
 		}
-		for _, m := range slices.Concat(im.inheritedMounts(from, seen), im.inheritableMounts(from)) {
+		for _, m := range im.offeredMounts(from, seen) {
 			m.place.service = im.mainService(s).nameInStack
 			m.readOnly = m.readOnly || access == "ro"
 			all = append(withoutTarget(all, m.place.target), m)
@@ -58,8 +59,10 @@ func (im *importer) inheritedMounts(s *service, seen map[*service][]mounted) (al
 	return all
 }
 
-// inheritableMounts returns the mounts that a service lists itself, except for a tmpfs, which containers can't share.
-func (im *importer) inheritableMounts(s *service) (all []mounted) {
+// offeredMounts returns the mounts that others get from a service: those that it inherits, and its own except for a
+// tmpfs, which containers can't share.
+func (im *importer) offeredMounts(s *service, seen map[*service][]mounted) []mounted {
+	all := slices.Clone(im.inheritedMounts(s, seen))
 	for _, x := range listOf(s.keys["volumes"]) {
 		if m := im.parseMount(s, x); m.kind != "tmpfs" {
 			m.pin = im.pin(below(s.path, "volumes"), x)

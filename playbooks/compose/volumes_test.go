@@ -14,15 +14,11 @@ func TestTemplateAfterAVariableNamesAVolumeForEachTask(t *testing.T) {
 	require.Equal(t, "volume x-"+api.TaskPlaceholder("slot"), got.at["a:/d"])
 }
 
-func TestTemplateInTheNameOfADeclaredVolume(t *testing.T) {
+func TestTemplateInTheNameOfAnExternalVolume(t *testing.T) {
 	const name = `name: "${X:-x}-{{.Task.Slot}}"`
 	d := newDisk(t)
 
 	external := d.run(t, compose.Target{}, "a: data:/d", "volumes: {data: {external: true, "+name+"}}")
 	require.Equal(t, "volume x-"+api.TaskPlaceholder("slot"), external.at["a:/d"])
 	require.NotContains(t, external.notes, "template")
-
-	own := d.run(t, compose.Target{}, "a: data:/d", "volumes: {data: {"+name+"}}")
-	require.Equal(t, "volume data", own.at["a:/d"])
-	require.Contains(t, own.notes, "the template in the name of the volume data has no effect")
 }

@@ -117,7 +117,12 @@ func (c *comparison) mount(target string, want types.ServiceVolumeConfig, got *a
 		c.copied(topic, target, want, files, hints)
 		return
 	}
-	c.same(topic+": kind", want.Type, got.Type, hints...)
+	// On a cluster, a volume takes the place of a folder that has no files, or that another mount writes to.
+	entries, _ := os.ReadDir(want.Source)
+	mayBeVolume := len(entries) == 0 || want.ReadOnly
+	if !mayBeVolume || got.Type != api.MountVolume {
+		c.same(topic+": kind", want.Type, got.Type, hints...)
+	}
 	c.same(topic+": read-only", want.ReadOnly, got.ReadOnly, "read-only", "option ro")
 	if want.Volume != nil {
 		c.same(topic+": subpath", want.Volume.Subpath, "", "subpath")

@@ -274,14 +274,14 @@ func (c *comparison) health() {
 	case len(h.Test) > 0:
 		kind, test = "cmd", h.Test[1:]
 	}
-	if kind == "none" && c.service.Mode == "job" {
-		return
+	if c.service.Mode == "job" {
+		return // nothing waits for it to be healthy
 	}
 	command := slices.Clone(got.GetCommand())
 	if len(command) > 0 && len(test) > 0 && h.Test[0] == "CMD-SHELL" && command[0] == "sh" {
 		command[0] = "/bin/sh"
 	}
-	c.same("health", kind+c.words(test), got.GetType()+c.words(command), "no health check")
+	c.same("health", kind+c.words(test), got.GetType()+c.words(command))
 	if kind == "none" || kind != got.GetType() {
 		return
 	}

@@ -55,6 +55,8 @@ type generator struct {
 	files     []txtar.File
 	variables int
 	port      int
+
+	withVolumes []string // the services so far that list volumes
 }
 
 func (g *generator) pick(all ...string) string { return all[g.IntN(len(all))] }
@@ -267,8 +269,13 @@ func (g *generator) keys(name string, others []string) (out string) {
 	}
 	if len(others) > 0 {
 		add("depends_on", func() string { return g.list(g.pick(others...)) })
-		add("volumes_from", func() string { return g.list(g.pick(others...) + g.pick("", ":ro")) })
 		add("links", func() string { return g.list(g.pick(others...) + ":" + name + "-peer") })
+	}
+	if sources := g.withVolumes; len(others) > 0 && len(sources) > 0 {
+		add("volumes_from", func() string { return g.list(g.pick(sources...) + g.pick("", ":ro")) })
+	}
+	if strings.Contains(out, "\n    volumes: ") {
+		g.withVolumes = append(g.withVolumes, name)
 	}
 	return out
 }

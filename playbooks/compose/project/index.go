@@ -29,7 +29,6 @@ type index struct {
 	problems      []compose.Note
 
 	includedEnv [][]string // the files of variables of each included project, by absolute path
-	settings    []setting  // later ones win
 
 	texts      map[string][]byte        // of the files, by absolute path
 	variables  map[string]compose.Place // of the first of each string with a $
@@ -46,18 +45,10 @@ func readIndex(dir string, files []string) (*index, error) {
 		variables: map[string]compose.Place{}, extensions: map[tree.Path]bool{}, inherited: map[string]bool{},
 		entries: map[string]bool{},
 	}
-	settingsOf := map[string][]setting{}
 	for _, file := range files {
-		// A file that is named twice is only read once, but Compose merges it again.
-		if settings, isRepeated := settingsOf[file]; isRepeated {
-			ix.settings = append(ix.settings, settings...)
-			continue
-		}
-		firstSetting := len(ix.settings)
 		if err := ix.add(file); err != nil {
 			return nil, err
 		}
-		settingsOf[file] = ix.settings[firstSetting:]
 	}
 	if len(ix.problems) > 0 {
 		return nil, &compose.Error{Problems: ix.problems}
@@ -112,20 +103,13 @@ func (ix *index) add(file string) error {
 	if err != nil {
 		return err
 	}
-	firstSetting := len(ix.settings)
 	ix.walk(name, root, nil)
-	ownSettings := ix.settings[firstSetting:]
 	if ix.visits > maxVisits {
 		return fmt.Errorf("%s: the project has more than %d values, with aliases expanded: "+
 			"repeat less, or split it into several stacks", name, maxVisits)
 	}
 	ix.includedEnv = append(ix.includedEnv, includedEnvFiles(filepath.Dir(abs), root)...)
-	if err := ix.addReferenced(file, root); err != nil {
-		return err
-	}
-	// A file wins over those that it includes or extends, so its settings are repeated after theirs.
-	ix.settings = append(ix.settings, ownSettings...)
-	return nil
+	return ix.addReferenced(file, root)
 }
 
 // addReferenced reads the files that a file includes, or whose services it extends.
@@ -171,7 +155,6 @@ func (ix *index) walkSequence(file string, n *yaml.Node, path []string) {
 	for i, element := range n.Content {
 		at := append(slices.Clip(path), strconv.Itoa(i))
 		ix.recordPlace(file, element, at)
-		ix.recordSetting(path, entryName(element.Value), place(file, element), element)
 		ix.walk(file, element, at)
 		if isEnvironment {
 			name, _, hasValue := strings.Cut(element.Value, "=")
@@ -197,7 +180,6 @@ func (ix *index) walkMapping(file string, n *yaml.Node, path []string) {
 		}
 		at := append(slices.Clip(path), key.Value)
 		ix.recordPlace(file, key, at)
-		ix.recordSetting(path, key.Value, place(file, key), value)
 		if hint, ok := compose.Unknown(at); ok {
 			text := fmt.Sprintf("Compose has no key %q here", key.Value)
 			if hint != "" {

@@ -96,7 +96,7 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	p := &compose.Project{
 		Name: cmp.Or(given, named, normalized(filepath.Base(dir))), Dir: dir, Files: index.names, Model: model,
 		Places: index.places, Values: values, Uses: s.uses, Substituted: s.substituted, Run: o.Run,
-		Profiles: Profiles(values["COMPOSE_PROFILES"]), Home: home, Notes: index.ignoredResets(model),
+		Profiles: Profiles(values["COMPOSE_PROFILES"]), Home: home,
 		Open: func(path string) *compose.Found { return open(dir, path) }, ReadEnv: readEnvFile,
 	}
 	if len(s.unset) > 0 {

@@ -50,8 +50,7 @@ func (im *Project) headers(c *candidate, d *definition, options *setting) {
 
 func (c *candidate) setHeader(d *[]Label, name string, value string) {
 	if isAmong(strings.ToLower(name), "connection content-length keep-alive te trailer transfer-encoding upgrade") {
-		c.note("Traefik's header %s is left out: routes set it themselves", name)
-		return
+		return // routes set these themselves
 	}
 	if name == "Host" {
 		c.refuseGuard("routes can't change the Host header")

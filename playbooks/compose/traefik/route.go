@@ -48,11 +48,7 @@ func (im *Project) route(c *candidate) *Call {
 	} else if c.path != "" {
 		route.with("path", c.rule.path)
 	}
-	if !c.isTLS {
-		route.with("tls", "off")
-		im.Note(c.at, `its route has tls = "off" and serves plain HTTP, as its router has no TLS; `+
-			"for HTTPS, add the router's label tls=true")
-	}
+	route.withIf(!c.isTLS, "tls", "off")
 	route.withIf(c.stripsPath, "strip_path", true).withIf(c.isTLS, "hsts", c.hsts)
 	if allow := c.allowedClients(); allow != nil {
 		route.with("allow", allow.written)

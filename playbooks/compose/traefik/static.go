@@ -108,9 +108,6 @@ func (im *Project) staticSettings(p *proxy) (*setting, error) {
 	for _, file := range p.staticFiles(named) {
 		content, err := im.proxyFile(p, file)
 		if err == nil {
-			if !flags.hasOnly("configfile") {
-				im.Note(p.service.At, "its flags are ignored, as Traefik reads only %s", file)
-			}
 			return im.parseSettings(file, content, p.service.At)
 		}
 		// Traefik is meant to read this file, so the next source would give the wrong configuration.

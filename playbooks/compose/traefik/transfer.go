@@ -72,8 +72,7 @@ func (im *Project) sticky(c *candidate) Value {
 	}
 	seconds, _ := strconv.Atoi(im.fixedValue(c.cookie.get("maxage")))
 	if seconds < 0 || has(c.requestHeaders, "Cookie") || has(c.headers, "Set-Cookie") {
-		c.note("Traefik's sticky cookie is left out, as it expires at once or the router's headers replace it")
-		return nil
+		return nil // the cookie expires at once, or the router's headers replace it
 	}
 	call := fn("sticky")
 	if name := im.fixedValue(c.cookie.get("name")); name != "" {
