@@ -32,6 +32,8 @@ type Run struct {
 	Compose func(thread *starlark.Thread, from, path string) (starlark.StringDict, error)
 	// Composed has the file names of such playbooks, which may call param(), too.
 	Composed map[string]bool
+	// IsRootImported reports whether the root playbook was made from a Compose file, too. It may be nil.
+	IsRootImported func() bool
 	// Params are the values set from outside. Strings are converted to the param's
 	// type.
 	Params map[string]starlark.Value
@@ -85,6 +87,14 @@ type Problem struct {
 }
 
 const runKey = "orch.run"
+
+// isImported reports whether a place is in a playbook that stands for a Compose file.
+func (r *Run) isImported(at syntax.Position) bool {
+	if at.Filename() == r.Root {
+		return r.IsRootImported != nil && r.IsRootImported()
+	}
+	return r.Composed[at.Filename()]
+}
 
 // Attach makes r the run of thread's calls.
 func (r *Run) Attach(thread *starlark.Thread) {

@@ -31,3 +31,38 @@ func allowsOneTask(s *api.ServiceSpec) bool {
 	}
 	return spec.AtMostOneConflict(single) == ""
 }
+
+// refuseOverlappingWriters refuses the order start-first where an old and a new task would write to the same data.
+func (b *stackBuilder) refuseOverlappingWriters() {
+	if b.run.Stored {
+		return // its release may still have to be rolled out or back
+	}
+	for _, s := range b.spec.Services {
+		for _, policy := range []*api.RolloutPolicy{s.Update, s.Rollback} {
+			if why := b.whyWritersOverlap(b.services[s.Name], policy); why != "" {
+				b.report(policy.Origin, `service %q: order = "start-first" runs an old and a new task side by side, `+
+					`but %s: leave out the order, or set shared = True if both may use it`, s.Name, spec.Shown(why))
+				break // one error for a service is enough
+			}
+		}
+	}
+}
+
+// whyWritersOverlap returns what two versions of a service would write to at once under a policy, or "".
+func (b *stackBuilder) whyWritersOverlap(s *Service, policy *api.RolloutPolicy) string {
+	if s.isJob() || policy.GetOrder() != api.OrderStartFirst {
+		return ""
+	}
+	if policy.Origin == "" {
+		return "" // a default update is safe, and a default rollback has the order of the update
+	}
+	chosenAt, _ := positionOf(placeOf(policy.Origin))
+	var mounts []*api.Mount
+	for _, v := range s.values("mounts") {
+		// The importer only leaves start-first beside the files of a Compose project, which it alone can recognize.
+		if !b.run.isImported(chosenAt) || !b.run.isImported(v.at) {
+			mounts = append(mounts, v.spec.(*api.Mount))
+		}
+	}
+	return spec.WhyExclusive(&api.TaskSpec{Mounts: mounts})
+}

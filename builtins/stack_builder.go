@@ -44,6 +44,7 @@ func (b *stackBuilder) build() {
 		return
 	}
 	b.stopFirstWithoutClients()
+	b.refuseOverlappingWriters()
 	b.warnAboutLikelyMistakes()
 	b.validate()
 }

@@ -19,10 +19,6 @@ func (b *stackBuilder) warnAboutLikelyMistakes() {
 		}
 	}
 	for _, s := range b.spec.Services {
-		b.warnIfUnsafeOverlap(s, "update", s.Update)
-		if s.Rollback.GetOrigin() != "" { // a default rollback has the order of the update, so one warning is enough
-			b.warnIfUnsafeOverlap(s, "rollback", s.Rollback)
-		}
 		b.warnIfNeverGivesUp(s)
 		b.warnIfNoTraffic(s)
 		b.warnIfCannotGuard(s)
@@ -31,15 +27,6 @@ func (b *stackBuilder) warnAboutLikelyMistakes() {
 	}
 	for _, n := range b.spec.Networks {
 		b.warnIfSubnetTooSmall(n)
-	}
-}
-
-// warnIfUnsafeOverlap warns about an explicit order that lets two tasks use at the same
-// time what each needs exclusively.
-func (b *stackBuilder) warnIfUnsafeOverlap(s *api.ServiceSpec, when string, p *api.RolloutPolicy) {
-	if why := spec.WhyExclusive(s.Task); why != "" && p.GetOrder() == api.OrderStartFirst && s.Mode != api.ModeJob {
-		b.warn(p.Origin, `service %q: order = "start-first" (%s) runs an old and a new task side by side, `+
-			`but %s: leave out the order, or set shared = True if both may use it`, s.Name, when, why)
 	}
 }
 

@@ -35,6 +35,7 @@ func (im *importer) mountAsVolume(s *service, d *store, m mounted) {
 	var volume node
 	if im.steps.startsWithFiles(d) {
 		volume = im.filledVolume(s, d, m)
+		m.isProject = true
 	} else {
 		volume = im.unnamedVolume(name, m)
 		im.noteVolume(d, m, name)
@@ -47,6 +48,7 @@ func (im *importer) mountAsVolume(s *service, d *store, m mounted) {
 func (im *importer) bindLocal(s *service, m mounted, d *store, deployed *api.Mount) {
 	im.noteBind(m, d, deployed)
 	m.create = m.create && im.mayCreate(m, d, deployed)
+	m.isProject = true
 	im.steps.addBind(s, m, im.inFolder(d.path))
 }
 

@@ -162,6 +162,7 @@ func convert(p *Project, o Options, notParams map[string]bool) *importer {
 	im.markPrivateConfigs()
 	im.readBuilds()
 	im.moveSidecars()
+	im.stopWritersFirst()
 	im.checkUnusedVolumes()
 	if len(im.services) == 0 {
 		im.problem(nil, "the project has no services")

@@ -15,6 +15,7 @@ type service struct {
 	path        []string
 	keys        map[string]any // its keys in the project
 	isJob       bool           // it ends, and others wait for that
+	isWriter    bool           // its tasks write to data that two of them must not share; see stopWritersFirst
 	sidecarOf   string         // the service whose sidecar it is
 	profiles    []*profile
 	args        map[string]node // the arguments of its call in the playbook

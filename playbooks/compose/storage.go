@@ -134,6 +134,9 @@ func (im *importer) addBind(s *service, m mounted, source text) {
 func (im *importer) addMount(s *service, m mounted, c *call) {
 	c.with("read_only", boolean(m.readOnly))
 	s.add("mounts", c, im.place(m.at))
+	if im.forbidsOverlap(m) {
+		im.mainService(s).isWriter = true
+	}
 }
 
 // isMissingOnNode reports whether the node is known to lack a path. The importer only sees the disk of a local cluster.

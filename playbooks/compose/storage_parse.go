@@ -23,6 +23,7 @@ type mounted struct {
 	size, mode  node // arguments of tmpfs(), or nil
 	pin, copies node // arguments from pinKey and copiesKey, or nil
 	at          []string
+	isProject   bool // tasks see the files of the project there, on the node or in a volume that follows them
 }
 
 func (m mounted) isAnonymous() bool { return m.kind == "volume" && m.source == "" }

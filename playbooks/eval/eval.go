@@ -143,7 +143,7 @@ func newEvaluation(o Options) (*evaluation, error) {
 		return nil, err
 	}
 	e.run = &builtins.Run{Root: e.root, Params: params, ParamPlaces: map[string]string{}, ReadFile: e.file,
-		ListFiles: e.folder, Compose: e.composed, Explain: o.explain != nil}
+		ListFiles: e.folder, Compose: e.composed, IsRootImported: e.readRootPlaces, Explain: o.explain != nil}
 	if disk, ok := e.src.(*diskSource); ok {
 		e.run.CheckPackage = disk.checkPackage
 	}

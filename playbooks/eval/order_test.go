@@ -3,41 +3,72 @@ package eval
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
 )
 
 // TestOrderOfExclusiveTasks: if a task uses something exclusively, an update stops the
-// old task first, unless it is declared as shared. An explicit start-first is a warning.
+// old task first, unless it is declared as shared.
 func TestOrderOfExclusiveTasks(t *testing.T) {
 	for args, want := range map[string]string{
-		`mounts = [mount("data", "/data")]`:                                        "stop-first",
-		`mounts = [mount("data", "/data", read_only = True)]`:                      "start-first",
-		`mounts = [mount(volume("data", shared = True), "/data")]`:                 "start-first",
-		`mounts = [bind("/srv", "/srv")]`:                                          "stop-first",
-		`mounts = [bind("/srv", "/srv", read_only = True)]`:                        "start-first",
-		`mounts = [bind("/srv", "/srv", shared = True)]`:                           "start-first",
-		`mounts = [bind("/var/run/docker.sock", "/s"), bind("/sys/fs", "/sys")]`:   "start-first",
-		`at_most_one = True`:                                                       "stop-first",
-		`mounts = [tmpfs("/tmp")]`:                                                 "start-first",
-		`devices = ["/dev/ttyUSB0:/dev/tty0:rw"]`:                                  "stop-first",
-		`devices = ["/dev/dri/card0", "/dev/fuse"]`:                                "start-first",
-		`mounts = [mount("data", "/data")], update = rollout(parallelism = 2)`:     "stop-first",
-		`mounts = [mount("data", "/data")], update = rollout(order="start-first")`: "start-first: it writes to volume",
-		`devices = ["/dev/sda"], rollback = rollout(order="start-first")`:          "stop-first: it uses device",
+		`mounts = [mount("data", "/data")]`:                                      "stop-first",
+		`mounts = [mount("data", "/data", read_only = True)]`:                    "start-first",
+		`mounts = [mount(volume("data", shared = True), "/data")]`:               "start-first",
+		`mounts = [bind("/srv", "/srv")]`:                                        "stop-first",
+		`mounts = [bind("/srv", "/srv", read_only = True)]`:                      "start-first",
+		`mounts = [bind("/srv", "/srv", shared = True)]`:                         "start-first",
+		`mounts = [bind("/var/run/docker.sock", "/s"), bind("/sys/fs", "/sys")]`: "start-first",
+		`at_most_one = True`:                                                     "stop-first",
+		`mounts = [tmpfs("/tmp")]`:                                               "start-first",
+		`devices = ["/dev/ttyUSB0:/dev/tty0:rw"]`:                                "stop-first",
+		`devices = ["/dev/dri/card0", "/dev/fuse"]`:                              "start-first",
+		`mounts = [mount("data", "/data")], update = rollout(parallelism = 2)`:   "stop-first",
+		`devices = ["/dev/snd"], update = rollout(order = "start-first")`:        "start-first",
 	} {
 		r, err := evalText(t, "stack('s', services = [service('db', image = 'db:1', ports = [1], "+args+")])", nil)
 		if err != nil {
 			t.Errorf("%s: %v", args, err)
 			continue
 		}
-		order, warning, warned := strings.Cut(want, ": ")
-		if got := r.Spec.Services[0].Update.Order; got != order {
-			t.Errorf("%s: %s, want %s", args, got, order)
-		}
-		if warned != (len(r.Warnings) == 1) ||
-			warned && (!strings.Contains(r.Warnings[0].Message, warning) || r.Warnings[0].Line != 1) {
-			t.Errorf("%s: warnings %v, want %q", args, r.Warnings, warning)
+		if got := r.Spec.Services[0].Update.Order; got != want || len(r.Warnings) > 0 {
+			t.Errorf("%s: %s, want %s; warnings %v", args, got, want, r.Warnings)
 		}
 	}
+}
+
+func TestTwoVersionsOnlyWriteToWhatIsShared(t *testing.T) {
+	const update, rollback = `update = rollout(order = "start-first")`, `rollback = rollout(order = "start-first")`
+	for args, isRefused := range map[string]bool{
+		`mount("data", "/d")], ` + update:                        true,
+		`mount("data", "/d")], ` + rollback:                      true,
+		`bind("/srv", "/d")], ` + update:                         true,
+		`mount(volume("data", shared = True), "/d")], ` + update: false,
+		`bind("/srv", "/d", shared = True)], ` + update:          false,
+		`mount("data", "/d", read_only = True)], ` + update:      false,
+	} {
+		_, err := evalText(t, "stack('s', services = [service('db', image = 'db:1', mounts = ["+args+")])", nil)
+		if isRefused {
+			assert.ErrorContains(t, err, "shared = True", args)
+		} else {
+			assert.NoError(t, err, args)
+		}
+	}
+}
+
+func TestTheStrategyOfAStoredReleaseWithTwoWritersStillRuns(t *testing.T) {
+	f := newFake(1, &api.RolloutPolicy{Strategy: "s.star:f"})
+	f.q.Bundle = bundleOf("s.star", map[string]string{"s.star": `
+def f(r):
+    return r.succeed()
+stack("app", services = [service("web", image = "x", mounts = [mount("data", "/d")],
+    update = rollout(strategy = f, order = "start-first"))])
+`})
+	op, err := (&Strategies{}).Next(f.q)
+	require.NoError(t, err)
+	assert.Equal(t, api.OpSucceed, op.Kind)
 }
 
 // TestWindowShorterThanDelays: a limit on restarts that can't be reached is a warning.

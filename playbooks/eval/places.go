@@ -17,11 +17,18 @@ const PlacesFile = ".places"
 // places are those of the lines of playbooks that were made from other files, by their names.
 type places map[string][]string
 
+// readRootPlaces reads the file of places of the root playbook, and reports whether there is one.
+func (e *evaluation) readRootPlaces() bool {
+	if e.options.Bundle == nil && e.options.Unsaved == nil {
+		return false // somebody wrote the root playbook
+	}
+	_, err := e.get(e.root + PlacesFile)
+	return err == nil
+}
+
 // places reads the files of places.
 func (e *evaluation) places() places {
-	if e.options.Bundle != nil || e.options.Unsaved != nil { // else somebody wrote the root playbook
-		_, _ = e.get(e.root + PlacesFile) // there may be none
-	}
+	e.readRootPlaces()
 	p := places{}
 	for id, text := range e.read {
 		if of, is := strings.CutSuffix(id, PlacesFile); is && e.read[of] != nil {
