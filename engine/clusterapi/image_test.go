@@ -323,8 +323,6 @@ func TestOneNodeAsksTheRegistry(t *testing.T) {
 		"b has built it":       {map[string]*api.ImageDigest{"b": {Local: true}}, "a", "app:1", ""},
 		"both fail": {map[string]*api.ImageDigest{"a": {Problem: "401"}, "b": {Problem: "bad helper"}},
 			"a b", "app:1", "node a: 401; node b: bad helper"},
-		"only Docker reaches it": {map[string]*api.ImageDigest{"a": {Digest: "sha256:1", Metered: "no route"}},
-			"a", "app:1@sha256:1", "count as a pull, because its own request failed: no route"},
 	} {
 		d := newDesk(t)
 		d.tags["app:1"], d.nodes = &api.ImageDigest{Digest: "sha256:1"}, c.nodes

@@ -89,17 +89,3 @@ func TestTheFirstReleaseWaitsForTheAgent(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-func TestPodmanGetsAWarning(t *testing.T) {
-	d := newDesk(t)
-	set := &api.SetNode{Id: "b", Facts: &api.NodeFacts{
-		Runtimes: []*api.RuntimeFacts{{Name: "docker", Version: "Podman 4.3.1"}},
-	}}
-	if _, err := d.Propose(t.Context(), &api.Command{Kind: &api.Command_SetNode{SetNode: set}}); err != nil {
-		t.Fatal(err)
-	}
-	d.declare("never", "web:1")
-	if w := d.apply(&api.ApplyRequest{}).Warnings; len(w) != 1 || !strings.Contains(w[0], "Podman on b is not") {
-		t.Errorf("warnings: %q", w)
-	}
-}

@@ -51,13 +51,12 @@ func TestTasksOverlapUntilTheyWriteToAProjectsFolder(t *testing.T) {
 	d.isUnwritten = true
 	d.deployFolder("1")
 	first := d.View().Service("s/web").Version
-	r, order := d.deployFolder("2")
+	_, order := d.deployFolder("2")
 	require.NotEqual(t, first, d.View().Service("s/web").Version)
 	require.Equal(t, api.OrderStartFirst, order)
-	require.Contains(t, fmt.Sprint(r.Warnings), "the old and new tasks of web share /conf")
 
 	d.isUnwritten = false
-	r, _ = d.deployFolder("2")
+	r, _ := d.deployFolder("2")
 	require.False(t, r.Changed)
 	_, err := d.RestartService(t.Context(), connect.NewRequest(&api.RestartServiceRequest{Service: "s/web"}))
 	require.NoError(t, err)

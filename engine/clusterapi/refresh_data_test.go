@@ -198,9 +198,6 @@ func TestTheDataOfAnImagesVolumeIsWarnedOf(t *testing.T) {
 	d.push("db:latest", 1)
 	d.tags["db:latest@sha256:1"] = &api.ImageDigest{Volumes: []string{"/data"}, Described: true}
 	require.Contains(t, strings.Join(d.redeploy().Warnings, "\n"), "db is never refreshed by itself")
-
-	d.push("db:latest", 2)
-	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "db:latest may now be another major version")
 }
 
 func TestTheWayBackFromARefreshSparesAnArchiveThatWorks(t *testing.T) {

@@ -118,7 +118,7 @@ func TestOwnSecretNeverFallsBack(t *testing.T) {
 	d.release(stackOf("s", container("other")))
 	d.done(d.remove(ctx, "s/pw"))
 	require.ErrorContains(t, d.rollBack(2), "`orch secret create s/pw FILE`")
-	require.Contains(t, d.release(withExternal("s", "a")), "gets the cluster's value")
+	d.release(withExternal("s", "a"))
 }
 
 func TestOwnSecretOfATeam(t *testing.T) {
@@ -165,7 +165,7 @@ func TestOwnSecretThatIsRemovedWhileInUse(t *testing.T) {
 	d.done(d.rotate(t.Context(), "pw", "second"))
 	require.Equal(t, "staging", d.value("s"))
 	wantDenied(t, d.deploy(withExternal("s", "b")))
-	require.Contains(t, d.release(withExternal("s", "b")), "gets the cluster's value")
+	d.release(withExternal("s", "b"))
 	require.Equal(t, "second", d.value("s"))
 	d.removeStack()
 	require.Empty(t, d.View().SecretValues("s", "pw"))

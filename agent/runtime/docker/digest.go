@@ -134,7 +134,6 @@ func (r *Runtime) registryDigest(
 	isRateLimited := cerrdefs.IsResourceExhausted(err)
 	wouldDockerFail := isNotFound(err) || isRateLimited || ctx.Err() != nil
 	if err != nil && !wouldDockerFail && cost == mayBeMetered {
-		found.Metered = err.Error()
 		var daemonErr error
 		found.Digest, daemonErr = r.daemonDigest(ctx, image, login)
 		if daemonErr == nil {

@@ -109,7 +109,7 @@ func TestResolveCostsNoPull(t *testing.T) {
 	}
 
 	n.SetMode(registrytest.NoDigest)
-	if got := n.resolve("app:1", api.PullAlways); got.Digest != digest || !strings.Contains(got.Metered, "no digest") {
+	if got := n.resolve("app:1", api.PullAlways); got.Digest != digest {
 		t.Errorf("where HEAD is not enough: %v", got)
 	}
 	n.TakeUsage()

@@ -26,7 +26,6 @@ func (c *dataCheck) checkBackups() {
 			}
 			continue
 		}
-		c.warnOfPartialDump(vol)
 		hasTargetAlready := oldBackup.GetTarget() == vol.Backup.Target ||
 			spec.DeclaredVolume(c.old, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
 		tolerated := hasTargetAlready || !c.draft.hasNewContent
@@ -38,20 +37,6 @@ func (c *dataCheck) checkBackups() {
 				"volume %q can't be backed up, as restic is missing on %s: run "+
 					"`orch bootstrap --install-restic`, or install it there, as with `apt-get install restic`",
 				vol.Name, prose.First(maxNamed, names))
-		}
-	}
-}
-
-// warnOfPartialDump warns about a dump whose service may keep a part of its data elsewhere.
-func (c *dataCheck) warnOfPartialDump(vol *api.VolumeSpec) {
-	if vol.Backup.Consistency != api.ConsistencyDump {
-		return
-	}
-	for _, m := range spec.Find(c.next.Services, vol.Backup.Service).Task.Mounts { // Validate has found the service
-		if m.Type == api.MountVolume && m.Source != vol.Name && !m.ReadOnly {
-			c.warn("warning: a restore of the dump of volume %q keeps nothing that service "+
-				"%q writes to volume %q meanwhile; if that has a part of the database, keep all of it in one volume",
-				vol.Name, vol.Backup.Service, m.Source)
 		}
 	}
 }

@@ -177,7 +177,6 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 		d.warn(cpuWarnings(v.Nodes(), spec.Programs(stack))...)
 	}
 	d.warn(exposureHints(old, stack)...)
-	d.warn(cookieWarnings(v, stack)...)
 	d.warn(assetsWarnings(v, stack)...)
 	d.warnOfDataLeftBehind(v)
 	d.warn(authLoopWarnings(v, stack)...)

@@ -27,14 +27,9 @@ func chooseDigest(use *imageUse, previous string, answers []imageAnswer) (*api.R
 		return out, nil
 	}
 	if i := slices.IndexFunc(answers, imageAnswer.isFromRegistry); i >= 0 {
-		a := answers[i]
-		out.Resolved = use.image + "@" + a.image.Digest
+		out.Resolved = use.image + "@" + answers[i].image.Digest
 		if hadDigest && previous != out.Resolved {
 			out.Previous = previous
-		}
-		if a.image.Metered != "" {
-			out.Note = fmt.Sprintf("image %s: node %s resolved the tag through Docker, which registries count as a "+
-				"pull, because its own request failed: %s", use.image, a.node, a.image.Metered)
 		}
 		return out, nil
 	}

@@ -10,7 +10,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/internal/prose"
 )
 
 // awaitRuntimes waits until a node has reported its runtimes, if the stack needs connections to containers.
@@ -89,21 +88,4 @@ func refuseUnreachable(d *Draft) error {
 	}
 	return refusal(Blocked,
 		errors.New(strings.Join(d.unreachable, "\n")+"\nnothing was changed; --force deploys it anyway"))
-}
-
-// podmanWarnings returns a warning if containers of a stack may run on nodes with Podman.
-func podmanWarnings(v state.View, stack *api.StackSpec) []string {
-	var names []string
-	for _, n := range v.Nodes() {
-		if spec.HasPodman(n) && slices.ContainsFunc(stack.Services, func(s *api.ServiceSpec) bool {
-			return s.Task.GetRuntime() == api.RuntimeDocker && spec.Fits(s, n)
-		}) {
-			names = append(names, n.Name)
-		}
-	}
-	if names == nil {
-		return nil
-	}
-	return []string{fmt.Sprintf("warning: Podman on %s is not supported: %s. Install Docker Engine instead.",
-		prose.First(maxNamed, names), spec.PodmanLimits)}
 }

@@ -160,5 +160,4 @@ func (b *Builder) warnOfNodes(ctx context.Context, d *Draft) {
 	b.awaitRuntimes(ctx, stack)
 	d.unreachable = unreachable(b.View(), stack)
 	d.warn(d.unreachable...)
-	d.warn(podmanWarnings(b.View(), stack)...)
 }

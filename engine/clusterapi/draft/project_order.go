@@ -9,7 +9,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/internal/prose"
 )
 
 // A service that writes to a volume normally stops before it is replaced, which means downtime. But Compose files often
@@ -48,8 +47,8 @@ func editUnchosenPolicies(svc *api.ServiceSpec, edit func(*api.RolloutPolicy)) {
 	}
 }
 
-// orderByWrites returns the order for a service that can only write to its project's folders, and adds a note if its
-// tasks are going to overlap. running is nil for a new service.
+// orderByWrites returns the order for a service that can only write to its project's folders. running is nil for a
+// new service.
 func (b *Builder) orderByWrites(ctx context.Context, d *Draft, running, svc *api.ServiceSpec) string {
 	switch {
 	case !hasObservedOrder(svc):
@@ -61,7 +60,6 @@ func (b *Builder) orderByWrites(ctx context.Context, d *Draft, running, svc *api
 	case running != nil && !b.hasOnlyRead(ctx, d, running, svc):
 		return api.OrderStopFirst
 	}
-	d.noteOverlap(svc)
 	return api.OrderStartFirst
 }
 
@@ -82,22 +80,6 @@ func onlyWritesToProjects(task *api.TaskSpec) bool {
 		}
 	}
 	return spec.WhyExclusive(withoutFolders) == "" // no other mount or device that two tasks can't share
-}
-
-// noteOverlap states the two limits of starting first, which orch can't rule out by looking.
-func (d *Draft) noteOverlap(svc *api.ServiceSpec) {
-	var targets []string
-	for _, m := range svc.Task.Mounts {
-		if isProjectFolder(m) && !m.ReadOnly {
-			targets = append(targets, m.Target)
-		}
-	}
-	if len(targets) == 0 || !d.isFromPlaybook() {
-		return
-	}
-	d.warnf("note: the old and new tasks of %s share %s during an update, so the "+
-		"old ones see its edits too: add :ro to prevent that, or set deploy.update_config.order to stop-first if the "+
-		"program saves there when it stops", svc.Name, prose.List(targets))
 }
 
 // hasOnlyRead reports whether the running tasks have written to none of the project's folders. It goes by their own

@@ -38,9 +38,7 @@ type refreshPlan struct {
 	uses  []tags.Use        // those that may get another image
 	given map[string]string // digests by tag; empty: the registries are asked
 
-	// installNewerImages sets these.
-	services []string // those that get another image, sorted
-	notes    []string // why other images stay as they are
+	services []string // those that get another image, sorted; installNewerImages sets them
 }
 
 // Refresh returns a draft that installs newer images. Draft.Images lists them. If there are none, the draft has no
@@ -78,10 +76,9 @@ func (b *Builder) Refresh(ctx context.Context, stack string, o RefreshOptions) (
 		// It must not be committed for another reason, such as the failure of the newest release.
 		d.isVoid = true
 		d.Changes = nil
-		d.Warnings = slices.Concat(notes, d.refreshPlan.notes)
+		d.Warnings = notes
 		return d, nil
 	}
-	d.warn(d.refreshPlan.notes...)
 	d.Release.CausePhrase = phrase.Refresh(strings.Join(services, ", "))
 	record := proto.CloneOf(o.Record)
 	if record == nil {

@@ -17,7 +17,6 @@ import (
 // newerImage is what a refresh does with one use of a tag.
 type newerImage struct {
 	digest string // empty: the use keeps its image
-	note   string // for the operator
 	err    error
 }
 
@@ -36,9 +35,6 @@ func (b *Builder) installNewerImages(ctx context.Context, v state.View, d *Draft
 		return refusal(Blocked, err)
 	}
 	for i, use := range plan.uses {
-		if images[i].note != "" {
-			plan.notes = append(plan.notes, images[i].note)
-		}
 		if images[i].digest != "" {
 			d.installImage(v, use, images[i].digest)
 		}
@@ -58,11 +54,6 @@ func (d *Draft) installImage(v state.View, use tags.Use, digest string) {
 		}
 	}
 	d.Images = append(d.Images, &api.ResolvedImage{Image: use.Tag, Resolved: image, Previous: use.Image()})
-	hasData := func(program *api.ServiceSpec) bool { return spec.HasData(program.Task) }
-	if spec.TagOf(use.Tag) == spec.LatestTag && slices.ContainsFunc(use.Programs, hasData) {
-		d.warnf("warning: %s may now be another major version, which may not start on the data of the running one: "+
-			"to avoid that, deploy a tag that names the major version.", use.Tag)
-	}
 	d.warnIfTriedBefore(v, use.Tag, digest)
 }
 
@@ -135,8 +126,7 @@ func (b *Builder) compareWithRunning(
 	// Nodes that emulate another platform have no manifest of their own to compare.
 	isNative := slices.ContainsFunc(platforms, func(p string) bool { return running.Platforms[p] != "" })
 	if isNative && tags.IsSame(running, next, platforms) {
-		return newerImage{note: fmt.Sprintf("note: tag %s has moved, but its image for %s is the same.",
-			use.Tag, prose.List(platforms))}
+		return newerImage{}
 	}
 	return target
 }

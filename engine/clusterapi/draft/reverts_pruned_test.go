@@ -121,18 +121,3 @@ func TestAnOldAutomaticRollbackIsNoOperatorsChange(t *testing.T) {
 	h.scaleWebOften()
 	require.Empty(t, h.reverts(h.withTag(3, "v2")))
 }
-
-func TestARollbackWarnsIfItSkipsReleasesThatAreGone(t *testing.T) {
-	h := newHistory(t)
-	h.commit(h.withTag(1, "v1"))
-	h.refreshOften()
-	for range 10 {
-		d := h.commit(h.b.Rollback(t.Context(), "app", 0))
-		if d.Release.Repeats == 1 {
-			require.Contains(t, strings.Join(d.Warnings, "\n"), "may undo more than one change")
-			return
-		}
-		require.Empty(t, d.Warnings)
-	}
-	t.Fatal("no rollback has reached the deployment")
-}

@@ -22,8 +22,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		return nil, &Missing{"stack", stack}
 	}
 	secrets := secretRollback{v: v, stack: stack, scope: b.RollbackSecrets}
-	isDefaultTarget := number == 0
-	if isDefaultTarget {
+	if number == 0 {
 		var err error
 		if number, err = defaultTarget(secrets); err != nil {
 			return nil, err
@@ -40,9 +39,6 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	d.Release.Repeats = number
 	if r.Outcome != api.OutcomeSucceeded {
 		d.warnf("Release %d has never succeeded.", number)
-	}
-	if isDefaultTarget {
-		d.warnOfGapAfter(v, r)
 	}
 	for _, svc := range d.Release.Spec.Services {
 		d.avoidScalingToZero(v, number, svc)
@@ -61,16 +57,6 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		d.Changes = d.functionChanges(v)
 	}
 	return d, nil
-}
-
-// warnOfGapAfter warns if the target that orch has chosen for a rollback may be far older than the previous version.
-// A stack keeps its last deployment, however many releases have followed.
-func (d *Draft) warnOfGapAfter(v state.View, target *api.Release) {
-	isNewest := target.Number == d.Base
-	if !isNewest && !v.IsRecentVersion(target) && v.Release(target.Stack, target.Number+1) == nil {
-		d.warnf("The release after %d is no longer kept, so this rollback may undo more than one change.",
-			target.Number)
-	}
 }
 
 // defaultTarget returns the release that the rollback of a stack deploys if none is named.
@@ -127,7 +113,6 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	d := draftOfRunning(v, st)
 	d.KeepStopped = st.Stopped // unlike Rollback, this changes only a part of the stack, and so doesn't start it
 	d.isRollback = true
-	d.warnOfGapAfter(v, from)
 	if v.Release(stack, st.Release).GetOutcome() == api.OutcomeRolledBack && from.Number < st.StableRelease {
 		d.warnf("Release %d was already rolled back. This goes back further, "+
 			"from release %d to %d.", st.Release, st.StableRelease, from.Number)

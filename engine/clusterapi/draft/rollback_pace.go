@@ -61,7 +61,7 @@ func (d *Draft) warnOfPace(v state.View) {
 		case state.ActiveRun(svc) != nil:
 			continue // warnOfRuns has said what happens to it
 		case s.Mode == api.ModeJob && !s.Job.GetOnDemand() && v.SkipsJob(d.Release, s.Name):
-			d.warnf("Job %s stays out of rollbacks, so it doesn't run.", svc.Id)
+			continue // the playbook keeps it out of rollbacks
 		case pace != api.PaceStrategy:
 			d.warnOfSkipped(v, svc.Id, s)
 		}

@@ -106,23 +106,12 @@ func ownerNote(v state.View, stack *api.StackSpec, old, sec *api.SecretSpec) str
 	case sec.Own && old.GetExternal():
 		return fmt.Sprintf("stack %q switches secret %q from the cluster's value to its own. If this release fails "+
 			"and is rolled back, its tasks return to the cluster's value.", stack.Name, sec.Name)
-	case sec.Own:
-		return fmt.Sprintf("stack %q gets its own value of secret %q", stack.Name, sec.Name)
-	case mayExpectOwnValue(v, stack, sec.Name):
+	case !sec.Own && stack.Ttl != nil:
+		// A preview's own value expires, and nothing else would show that it now gets what production uses.
 		return fmt.Sprintf("stack %q gets the cluster's value of secret %q; "+
 			"`orch secret create %[1]s/%[2]s FILE` gives it its own", stack.Name, sec.Name)
 	}
 	return ""
-}
-
-// mayExpectOwnValue reports whether an operator has a reason to think that a stack has its own value of a secret.
-func mayExpectOwnValue(v state.View, stack *api.StackSpec, secret string) bool {
-	if stack.Ttl != nil {
-		return true // its own value may have expired
-	}
-	hadOwn := func(r *api.Release) bool { return spec.Find(r.Spec.GetSecrets(), secret).GetOwn() }
-	isOwnElsewhere := func(s *api.SecretValue) bool { return s.External && s.Name == secret }
-	return slices.ContainsFunc(v.Releases(stack.Name), hadOwn) || slices.ContainsFunc(v.Secrets(), isOwnElsewhere)
 }
 
 // LegacySecretAdvice says how to make STACK/NAME apply if an earlier version of orch has stored it as a secret of the

@@ -30,9 +30,6 @@ func (d *Draft) resolveVolumes(v state.View) error {
 	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && !d.isRollback {
 		return refusal(Invalid, err)
 	}
-	if d.isFromPlaybook() {
-		d.warn(d.volumeNames.Warnings...)
-	}
 	return nil
 }
 
@@ -112,8 +109,6 @@ func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.V
 	change := &api.ChangeVolumes{}
 	for _, row := range rows {
 		if row.InTrash() {
-			d.warnf("Generation %d of %s on %s stays in the trash. It can still "+
-				"be undeleted and exported, but it can't be mounted.", row.Generation, row.Id, row.NodeName)
 			continue
 		}
 		if n := v.Node(row.NodeId); n != nil && !state.KnowsRows(n) {

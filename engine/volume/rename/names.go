@@ -13,8 +13,7 @@ import (
 
 // Names are the names of a stack's volumes, as its next release leaves them. They are not safe for concurrent use.
 type Names struct {
-	Renames  []*api.Change // for the plan
-	Warnings []string
+	Renames []*api.Change // for the plan
 
 	view     state.View
 	table    *api.VolumeNames  // a copy; the package comment has an example

@@ -41,11 +41,9 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 			}
 		}
 	}
-	mounted := n.mountedNames(stack)
-	if err := n.checkDistinct(mounted); err != nil {
+	if err := n.checkDistinct(n.mountedNames(stack)); err != nil {
 		return err
 	}
-	n.warnOfPreviousNames(mounted)
 	stored := n.resolveVolumes(stack)
 	for _, svc := range stack.Services {
 		replaceNames(svc, stored)
@@ -138,15 +136,6 @@ func (n *Names) checkDistinct(mounted []mountedName) error {
 		mountedAs[stored] = m.name
 	}
 	return nil
-}
-
-func (n *Names) warnOfPreviousNames(mounted []mountedName) {
-	for _, m := range mounted {
-		if present := n.table.Present(n.table.Stored(m.name)); m.name != present && !m.volume.External {
-			warning := fmt.Sprintf("Volume %q was renamed to %q. Both names mean the same data.", m.name, present)
-			n.Warnings = append(n.Warnings, warning)
-		}
-	}
 }
 
 // mountedVolume returns the declaration by which a stack mounts a stored name or an alias, or nil.
