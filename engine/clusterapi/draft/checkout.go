@@ -99,7 +99,9 @@ func relationOf(current, next *api.Release) checkoutRelation {
 	// A shallow clone has no root commits, so only its remote tells.
 	hasOtherRemote := before.Remote != "" && now.Remote != ""
 	hasOtherHistory := len(before.RootCommits) > 0 && len(now.RootCommits) > 0
-	if hasOtherRemote && !hasOtherHistory && path.Base(before.Remote) == path.Base(now.Remote) {
+	// A full clone can't show that it is a fork or has moved if the stack has only been deployed from shallow ones.
+	isFirstFullClone := len(before.RootCommits) == 0 && len(now.RootCommits) > 0
+	if hasOtherRemote && isFirstFullClone && path.Base(before.Remote) == path.Base(now.Remote) {
 		return maybeSameRepository // a fork and a move keep the repository's name
 	}
 	if hasOtherRemote || hasOtherHistory {
