@@ -70,8 +70,8 @@ func (n Need) tracks(v state.View) ([]*track, error) {
 	}
 	declared := v.ReleaseInForce(n.Stack).GetSpec()
 	for _, name := range n.Volumes {
-		if spec.DeclaredVolume(declared, name).GetBackup() == nil {
-			return nil, fmt.Errorf("volume %q has no backups; %s", spec.Shown(name), howToDeclare(v, n.Stack))
+		if vol := spec.DeclaredVolume(declared, name); vol.GetBackup() == nil {
+			return nil, fmt.Errorf("volume %q has no backups; %s", spec.Shown(name), howToGetBackups(v, declared, vol))
 		}
 	}
 	all, _ := findStack(v, n.Stack) // it only fails if there are no tracks, as before a task has created a copy

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,8 +40,10 @@ func findSubject(v state.View, id string) (*subject, error) {
 	case s.isCluster():
 		return nil, refuse(state.NotFound, "the cluster has no backup target; add one with `orch backup target add`")
 	case len(v.Copies(id)) > 0:
-		stack := v.Copies(id)[0].Stack()
-		return nil, refuse(state.NotFound, "volume %q has no backups; %s", id, howToDeclare(v, stack))
+		row := v.Copies(id)[0]
+		declared := v.ReleaseInForce(row.Stack()).GetSpec()
+		advice := howToGetBackups(v, declared, state.VolumeSpecOf(declared, row.Name()))
+		return nil, refuse(state.NotFound, "volume %q has no backups; %s", id, advice)
 	}
 	if near := spelling.Nearest(id, v.BackupSubjects("")); near != "" && near != id {
 		return nil, refuse(state.NotFound, "there is no volume %q with backups; did you mean %q?", id, near)
@@ -48,9 +51,16 @@ func findSubject(v state.View, id string) (*subject, error) {
 	return nil, refuse(state.NotFound, "there is no volume %q with backups; `orch backup ls` lists them", id)
 }
 
-// howToDeclare says how the volumes of a stack get backups, in the language of the file that it was deployed from.
-func howToDeclare(v state.View, stack string) string {
-	return spec.HowToDeclareBackups(v.ReleaseInForce(stack).GetSpec())
+// howToGetBackups says how some volumes of a stack get backups. A volume is nil if the stack doesn't declare it.
+func howToGetBackups(v state.View, stack *api.StackSpec, volumes ...*api.VolumeSpec) string {
+	getsDefault := func(vol *api.VolumeSpec) bool { return vol != nil && spec.MayGetDefaultBackup(stack, vol) }
+	if !slices.ContainsFunc(volumes, getsDefault) {
+		return spec.HowToDeclareBackups(stack)
+	}
+	if len(v.BackupTargets()) == 0 {
+		return "add a target with `orch backup target add`, and deploy the stack again"
+	}
+	return "deploy the stack again to start its daily backups"
 }
 
 // findNode returns the node that --node means, or nil without that flag.

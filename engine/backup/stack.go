@@ -20,8 +20,9 @@ func findStack(v state.View, name string) ([]*track, error) {
 	if len(tracks) > 0 {
 		return tracks, nil
 	}
-	if v.ReleaseInForce(name) != nil {
-		return nil, refuse(state.NotFound, "stack %q has no volume with backups; %s", name, howToDeclare(v, name))
+	if r := v.ReleaseInForce(name); r != nil {
+		advice := howToGetBackups(v, r.Spec, r.Spec.GetVolumes()...)
+		return nil, refuse(state.NotFound, "stack %q has no volume with backups; %s", name, advice)
 	}
 	return nil, refuse(state.NotFound, "stack %q isn't deployed; a volume is written as STACK/VOLUME, and "+
 		"`orch backup ls` lists those with backups", name)

@@ -111,7 +111,7 @@ some hosts failed, or the arguments or the inventory are invalid.`,
 	flags.BoolVar(&f.InstallRestic, "install-restic", false,
 		"install restic for backups in the same way (default: as --install-docker)")
 	flags.BoolVar(&f.RequireDocker, "require-docker", false, "fail, not just warn, if a host has no Docker")
-	flags.BoolVar(&f.reset, "reset", false, "remove orch, its tasks and its data folder from the hosts")
+	flags.BoolVar(&f.reset, "reset", false, "remove orch, its tasks and its files from the hosts; volumes stay")
 	flags.BoolVar(&f.DeleteData, "delete-data", false, "with --reset: also delete its volumes and images")
 	flags.StringVar(&f.backup.from, "restore", "",
 		"restore a cluster from a `backup`: a target's name or URL, with --key, or a file")
@@ -297,7 +297,7 @@ func (f *bootstrapFlags) resetQuestion() string {
 	if f.DeleteData {
 		return "Remove orch from " + hosts + ", and delete its volumes and images?"
 	}
-	return "Remove orch, its tasks and its data folder from " + hosts + "?"
+	return "Remove orch, its tasks and its files from " + hosts + ", and keep its volumes?"
 }
 
 // prepareRestore checks the flags of a restore, and reads what they name.
