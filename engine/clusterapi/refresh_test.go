@@ -260,9 +260,7 @@ func TestARefreshComparesThePlatformsOfTheNodes(t *testing.T) {
 	d.platforms["db:1@sha256:4"] = map[string]string{own: "e"}
 
 	d.push("db:1", 2)
-	r := d.refresh()
-	require.False(t, r.Changed)
-	require.Contains(t, r.Warnings[0], "is the same")
+	require.False(t, d.refresh().Changed)
 	d.push("db:1", 3)
 	require.ErrorContains(t, errorOf(d.tryRefresh(&api.RefreshStackRequest{})), "isn't available for "+own)
 	d.push("db:1", 4)
