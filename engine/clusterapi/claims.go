@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
@@ -44,13 +45,14 @@ func (s *Server) recheckRelease(ctx context.Context, v state.View, put *api.PutR
 	return s.draftError(draft.CheckClaims(ctx, v, next, put.KeepStopped))
 }
 
-// checkStart returns an error if another stack has taken a port or a route of a stack while that was stopped.
+// checkStart returns an error if another stack has taken a port, a route or a volume of a stack while that was stopped.
 func checkStart(ctx context.Context, v state.View, stack string) error {
 	if !v.Stack(stack).GetStopped() {
 		return nil // it runs already, so it has its ports and routes
 	}
 	const keepStopped = false
 	err := draft.CheckClaims(ctx, v, &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}, keepStopped)
+	err = errors.Join(err, draft.CheckWriters(v, stack))
 	if err == nil {
 		return nil
 	}

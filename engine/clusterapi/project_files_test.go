@@ -301,16 +301,16 @@ func TestMakingAFolderReadOnlyNamesWhatItsCheckoutLacks(t *testing.T) {
 	d.declareCheckout("1", "local.yaml")
 	d.apply(&api.ApplyRequest{})
 	require.Len(t, d.releasedFiles(), 2)
-	require.Contains(t, d.deployReadOnly(), `no longer gets "local.yaml"`)
+	d.declareReadOnly()
+	require.Contains(t, fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings), `no longer gets "local.yaml"`)
 }
 
-// deployReadOnly deploys the folder of declareFolder with :ro, and returns the warnings.
-func (d *desk) deployReadOnly() string {
+// declareReadOnly declares the folder of declareFolder with :ro.
+func (d *desk) declareReadOnly() {
 	task := d.declareFolder("1").Task
 	task.Mounts = nil
 	task.Configs = []*api.FileRef{{Name: "conf/a", Path: "/conf/a", Folder: "/conf", Digest: "1"}}
 	d.stack.Volumes = nil
-	return fmt.Sprint(d.apply(&api.ApplyRequest{}).Warnings)
 }
 
 func TestMakingAFolderReadOnlyNamesItsData(t *testing.T) {
@@ -318,11 +318,15 @@ func TestMakingAFolderReadOnlyNamesItsData(t *testing.T) {
 		d := newDesk(t)
 		d.deployFolder("1")
 		d.preview = &api.FolderPreview{Written: written}
-		warnings := d.deployReadOnly()
+		d.declareReadOnly()
+		_, err := d.tryDeploy(d.stack, &api.ApplyRequest{})
 		if written == nil {
-			require.NotContains(t, warnings, "with :ro")
-		} else {
-			require.Contains(t, warnings, `no longer sees what tasks have written there: "app.db"`)
+			require.NoError(t, err)
+			continue
 		}
+		require.ErrorContains(t, err, `what tasks have written there: "app.db"`)
+		require.ErrorContains(t, err, "--accept empty-data")
+		d.declareReadOnly()
+		d.apply(&api.ApplyRequest{Accept: []string{api.RiskEmptyData}})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // volume returns the volume of a name: the name itself, unless the project says more about it.
@@ -18,7 +19,14 @@ func (im *importer) volume(name string) node {
 	im.isUsed[definitionKey{"volumes", name}] = true
 	definition := im.defined(root)
 	external, as := im.external(definition, name)
-	c := fn("volume", text(objectName(name)))
+	volumeName := text(objectName(name))
+	hasTemplate := !external && im.vars.hasTaskAttribute(as)
+	isPerTask := hasTemplate && !im.isDeployedVolume(objectName(name))
+	if isPerTask {
+		volumeName += im.templatesIn(as) // so that each task gets its own volume, as in Swarm
+		o.value = volumeName
+	}
+	c := fn("volume", volumeName)
 	for key, v := range im.supportedKeys(root, definition) {
 		here := below(root, key)
 		switch key {
@@ -36,19 +44,38 @@ func (im *importer) volume(name string) node {
 	}
 	if external { // it exists already, so its driver and options don't apply
 		c = fn("volume", as).with("external", word("True"))
-	} else if im.vars.hasTaskAttribute(as) {
+	} else if hasTemplate && !isPerTask {
 		// Swarm would give each task its own volume, but deployed stacks have their data in the single one.
 		im.note(below(root, "name"), "the template in the name of the volume %s has no effect, so tasks don't get "+
 			"one each: for separate, empty volumes, put it in the mount, as in %[1]s-{{.Task.Slot}}:/data", name)
 	}
 	c.with("renamed_from", im.renamedFrom(root, definition))
-	c.with("formerly", im.steps.formerly(root, definition)).with("backup", im.backup(root, definition))
+	if !isPerTask { // such volumes can't share a former one
+		c.with("formerly", im.steps.formerly(root, definition))
+	}
+	c.with("backup", im.backup(root, definition))
 	c.with("copies", copiesOf(definition))
 	c.with("pin", im.pin(root, definition))
 	if len(c.parts) > 1 { // it has more than its name
 		im.declare(o, name, "volume", c)
 	}
 	return o.node()
+}
+
+// isDeployedVolume reports whether the stack declares a volume of that name already, or its cluster has one.
+func (im *importer) isDeployedVolume(name string) bool {
+	_, exists := im.options.Target.Volumes[name]
+	return exists || spec.DeclaredVolume(im.options.Target.Stack, name) != nil
+}
+
+// templatesIn returns the templates in a name, such as {{.Task.Slot}}, each after a hyphen.
+func (im *importer) templatesIn(name text) (suffix text) {
+	for _, r := range name {
+		if im.vars.hasTaskAttribute(text(r)) {
+			suffix += "-" + text(r)
+		}
+	}
+	return suffix
 }
 
 // declaredName returns the name that a volume of the project has in the stack.

@@ -23,6 +23,11 @@ func TestTemplateInTheNameOfADeclaredVolume(t *testing.T) {
 	require.NotContains(t, external.notes, "template")
 
 	own := d.run(t, compose.Target{}, "a: data:/d", "volumes: {data: {"+name+"}}")
+	require.Equal(t, "volume data-"+api.TaskPlaceholder("slot"), own.at["a:/d"])
+	require.NotContains(t, own.notes, "has no effect")
+
+	own = d.run(t, compose.Target{Volumes: map[string][]string{"data": {"a"}}}, "a: data:/d",
+		"volumes: {data: {"+name+"}}")
 	require.Equal(t, "volume data", own.at["a:/d"])
 	require.Contains(t, own.notes, "the template in the name of the volume data has no effect")
 }

@@ -226,7 +226,7 @@ func deploy(ctx context.Context, client clients.Cluster, stack string, features 
 		params := fmt.Sprintf(`{"features":%q,"name":%q}`, strings.Join(features, " "), stack)
 		_, err = client.Apply(ctx, connect.NewRequest(&api.ApplyRequest{
 			Bundle: p.Bundle, ParamsJson: params, Force: slices.Contains(features, "--force"),
-			NoStart: slices.Contains(features, "--no-start"), Accept: []string{api.RiskEmptyData},
+			NoStart: slices.Contains(features, "--no-start"), Accept: []string{api.RiskEmptyData, api.RiskSecondStack},
 		}))
 	}
 	return err

@@ -38,7 +38,7 @@ orch also asks before it takes one of these risks. Without a terminal, or with
   lockout        a password changes that a database only reads once
   other-project  the stack was deployed from another repository or folder
   other-env      the stack has another --env-file, or its .env is missing
-  second-stack   a clone's folder would give a running project a second stack
+  second-stack   a second stack would stand in for one that has the data
 
 If a node already has a volume under orch's name for it, which no cluster owns,
 or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),

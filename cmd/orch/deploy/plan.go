@@ -19,11 +19,11 @@ import (
 	"orch/cmd/internal/term"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/engine/security/confine"
 	"orch/engine/simulate"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
-	"orch/engine/volume/place"
 	"orch/internal/prose"
 	"orch/playbooks/eval"
 )
@@ -220,7 +220,7 @@ func planFor(
 ) (plan *api.Plan, cluster string, err error) {
 	ctx := cmd.Context()
 	if client == nil {
-		for _, w := range place.GroupsOf(r.Spec).Warnings(nil) {
+		for _, w := range draft.UndecidedCopies(r.Spec) {
 			fmt.Fprintln(cmd.ErrOrStderr(), w)
 		}
 		return &api.Plan{

@@ -11,21 +11,17 @@ import (
 	"orch/internal/spelling"
 )
 
-// checkBackups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack
-// has already, or that a rollback brings back, never keeps a release from starting.
+// checkBackups refuses a new backup that could never be taken. A backup that the stack has already, or that a rollback
+// brings back, never keeps a release from starting.
 func (c *dataCheck) checkBackups() {
 	// Backups are made for the spec in force, which differs from c.old after a release that has failed or paused. A
 	// backup in either of them counts as existing.
 	inForce := c.view.ReleaseInForce(c.next.Name).GetSpec()
 	for _, vol := range c.next.Volumes {
-		oldBackup := spec.DeclaredVolume(inForce, vol.Name).GetBackup()
 		if vol.Backup == nil {
-			if oldBackup != nil {
-				c.warn("warning: volume %q will no longer be backed up; its backups on %s stay",
-					vol.Name, oldBackup.Target)
-			}
 			continue
 		}
+		oldBackup := spec.DeclaredVolume(inForce, vol.Name).GetBackup()
 		hasTargetAlready := oldBackup.GetTarget() == vol.Backup.Target ||
 			spec.DeclaredVolume(c.old, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
 		tolerated := hasTargetAlready || !c.draft.hasNewContent

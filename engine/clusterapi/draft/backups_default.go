@@ -13,16 +13,19 @@ import (
 // backsUpByDefault is the command set since which a volume that declares no backup gets one.
 const backsUpByDefault = 15
 
-// settleDefaultBackups gives the volumes of a playbook that declare no backup the default one. An operator's change
-// only keeps those that the stack has, and adapts them to its services.
+// settleDefaultBackups gives the volumes of a playbook that declare no backup the default one, and so does a
+// rollback for those that are backed up now. Any other change only keeps those that the stack has, and adapts them to
+// its services.
 func (d *Draft) settleDefaultBackups(v state.View) {
 	if v.Cluster().GetVersion() < backsUpByDefault {
 		return
 	}
 	stack := d.Release.Spec
 	target := defaultBackupTarget(v, stack)
+	running := Running(v, stack.Name)
 	for i, vol := range stack.Volumes {
-		isNew := vol.Backup == nil && d.isFromPlaybook() && spec.MayGetDefaultBackup(stack, vol)
+		wouldEnd := d.isRollback && spec.DeclaredVolume(running, vol.Name).GetBackup() != nil
+		isNew := vol.Backup == nil && (d.isFromPlaybook() || wouldEnd) && spec.MayGetDefaultBackup(stack, vol)
 		if !isNew && !vol.Backup.GetAutomatic() {
 			continue
 		}
@@ -38,8 +41,8 @@ func (d *Draft) settleDefaultBackups(v state.View) {
 // defaultBackupTarget returns the target of a stack's default backups, or "" if there is none. They stay where they
 // are. New ones join the stack's other backups, so that all form a set, or else go to the cluster's first target.
 func defaultBackupTarget(v state.View, stack *api.StackSpec) string {
-	running := filter(Running(v, stack.Name).GetVolumes(), hasDefaultBackup)
-	for _, vol := range slices.Concat(running, stack.Volumes) {
+	running := Running(v, stack.Name).GetVolumes()
+	for _, vol := range slices.Concat(filter(running, hasDefaultBackup), stack.Volumes, running) {
 		if name := vol.Backup.GetTarget(); name != "" && v.BackupTarget(name) != nil {
 			return name
 		}

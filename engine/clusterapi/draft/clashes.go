@@ -131,7 +131,7 @@ func (c *claimCheck) checkConflicts(svc *api.ServiceSpec, other claimant) {
 // checkDataStays keeps the advice to move a route from leading a renamed stack's users to empty volumes.
 func (c *claimCheck) checkDataStays(v state.View, other string) {
 	if text := dataLeftBehind(v, c.next, other); text != "" {
-		c.add(c.routeToMove.Origin, "%s %s", text, adviceBeforeRename)
+		c.add(c.routeToMove.Origin, "%s", text)
 	}
 }
 

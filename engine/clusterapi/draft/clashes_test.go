@@ -1,9 +1,7 @@
 package draft
 
 import (
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,53 +50,4 @@ func TestRoutesOfOtherStacks(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, w.Settle())
 	}
-}
-
-func TestARenamedStackIsToldThatItsDataStays(t *testing.T) {
-	w := simtest.New()
-	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
-	b := &Builder{View: func() state.View { return w.State.View() }}
-	deploy := func(name, takeOver string) ([]string, error) {
-		web := &api.ServiceSpec{
-			Name: "web", Mode: api.ModeReplicated, Replicas: 1,
-			Ports: []*api.PortSpec{{Target: 80, Protocol: api.ProtocolTCP, Mode: api.PortIngress}},
-			Task: &api.TaskSpec{
-				Runtime: api.RuntimeDocker, Image: "web",
-				Mounts: []*api.Mount{{Type: api.MountVolume, Source: "data", Target: "/data"}},
-			},
-			Routes: []*api.RouteSpec{{Host: "shop.test", Path: "/", Port: 80, Tls: api.TLSOff, TakeOver: takeOver}},
-		}
-		stack := &api.StackSpec{
-			Name: name, Services: []*api.ServiceSpec{web},
-			Volumes: []*api.VolumeSpec{{Name: "data", Driver: "local", OnRemove: "keep"}},
-		}
-		d, err := b.complete(t.Context(), &Draft{Release: &api.Release{Stack: name, Spec: stack}})
-		if err != nil {
-			return nil, err
-		}
-		_, err = w.Propose(d.Command("ann"))
-		require.NoError(t, err)
-		require.NoError(t, w.Advance(time.Minute))
-		return d.Warnings, nil
-	}
-	const dataStays = `stack "new" starts without what stack "old" has in data`
-	_, err := deploy("old", "")
-	require.NoError(t, err)
-	_, err = deploy("new", "")
-	require.ErrorContains(t, err, dataStays)
-
-	warnings, err := deploy("new", "old")
-	require.NoError(t, err)
-	require.Contains(t, strings.Join(warnings, "\n"), dataStays)
-
-	warnings, err = deploy("new", "old")
-	require.NoError(t, err)
-	require.NotContains(t, strings.Join(warnings, "\n"), dataStays, "it has its own data by now")
-
-	require.NoError(t, w.SetStack("old", "stop"))
-	require.NoError(t, w.SetStack("new", "stop"))
-	warnings, err = deploy("third", "")
-	require.NoError(t, err)
-	require.Contains(t, strings.Join(warnings, "\n"), `stack "third" starts without what stack "new" has`)
-	require.Contains(t, strings.Join(warnings, "\n"), "run `orch stack stop third` and `orch stack start new`")
 }

@@ -41,6 +41,9 @@ func (b *Builder) complete(ctx context.Context, d *Draft) (*Draft, error) {
 	if err := d.checkSkippedStrategies(v, old); err != nil {
 		return nil, err
 	}
+	if err := d.checkSnapshots(v, old); err != nil {
+		return nil, err
+	}
 	b.settleRollouts(ctx, v, old, d)
 	b.summarize(v, old, d)
 	return d, nil
@@ -178,7 +181,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 	}
 	d.warn(exposureHints(old, stack)...)
 	d.warn(assetsWarnings(v, stack)...)
-	d.warnOfDataLeftBehind(v)
+	d.findDataLeftBehind(v)
 	d.warn(authLoopWarnings(v, stack)...)
 	d.warn(rolePortWarnings(v, stack)...)
 	return nil
@@ -226,7 +229,6 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 	b.previewProjects(ctx, v, old, d)
 	d.keepPolicies(v)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
-	d.warn(missingSnapshots(old, d.Release)...)
 	for _, text := range status.NetworkSwitchWarnings(v, d.Release.Spec) {
 		d.warn("warning: " + text)
 	}

@@ -24,9 +24,14 @@ func (d *Draft) contentHash(v state.View) string {
 	return declaredHash(d.Release.Spec)
 }
 
-// declaredHash hashes a spec without replica counts, restarts and the values of secrets, which belong to operators.
+// declaredHash hashes a spec without replica counts, restarts and the values of secrets, which belong to operators. It
+// also leaves out the defaults for backups and copies, because a rollback keeps those.
 func declaredHash(s *api.StackSpec) string {
 	s = proto.CloneOf(s)
+	clearDefaultCopies(s)
+	for _, vol := range filter(s.GetVolumes(), hasDefaultBackup) {
+		vol.Backup = nil
+	}
 	for _, secret := range s.GetSecrets() {
 		secret.Digest, secret.Own = "", false
 	}

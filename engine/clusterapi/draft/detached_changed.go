@@ -81,7 +81,9 @@ func (c *mountCheck) stillExpectsData(ch mountChange, cause detachCause) bool {
 	case c.programFollowsData(ch):
 		return false
 	case cause == replacedByFiles:
-		return false // the release brings the content itself, as when a bound nginx.conf becomes a config
+		// The release brings the content itself, as when a bound nginx.conf becomes a config. previewProjects asks
+		// whether tasks have written to a project's folder that becomes read-only.
+		return false
 	case cause != mountDropped:
 		return true // whatever is there now may lack files that the old source has
 	case ch.oldMount.FromImage && !ch.next.Task.GetKeepImageVolumes():

@@ -81,7 +81,7 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 		d.Changes = d.functionChanges(b.View())
 	}
 	if d.isPlan {
-		for _, r := range d.checkoutRisks(b.View()) {
+		for _, r := range append(d.checkoutRisks(b.View()), d.dataRisks...) {
 			d.warnf("warning: %s Otherwise, `orch deploy` needs --accept %s.", r.Text, r.Name)
 		}
 	}

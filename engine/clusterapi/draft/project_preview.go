@@ -40,7 +40,7 @@ type folderPreview struct {
 	err    error
 }
 
-// previewProjects says what a draft does to the existing copies of a project's writable folders. It only adds warnings:
+// previewProjects says what a draft does to the existing copies of a project's writable folders. It changes nothing:
 // nodes decide when a task starts, and tasks may write until then.
 func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	stack := d.Release.Spec
@@ -64,8 +64,8 @@ func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.St
 		d.warn(p.describeDelivery()...)
 	}
 	for _, p := range readOnly {
-		if warning := p.describeHiddenData(); warning != "" {
-			d.warn(warning)
+		if text := p.describeHiddenData(); text != "" {
+			d.addDataRisk(api.RiskEmptyData, text)
 		}
 	}
 }
@@ -195,7 +195,7 @@ func (p *folderPreview) describeHiddenData() string {
 	default:
 		return ""
 	}
-	return fmt.Sprintf("warning: with :ro, %s only has this checkout's files at %s, and no longer sees %s. That stays "+
-		"in %s: remove :ro to use it again, or save it with `orch volume export %s FILE --node %s`",
+	return fmt.Sprintf("With :ro, %s only has this checkout's files at %s, and no longer sees %s. That stays "+
+		"in %s: remove :ro to use it again, or save it with `orch volume export %s FILE --node %s`.",
 		p.service.Name, p.mount.Target, data, p.describeCopy(), p.row.Id, p.row.NodeName)
 }

@@ -18,7 +18,7 @@ var RiskNames = []string{
 // Risks returns the harms that a draft may do, except for the accepted ones. detached is the data that its services
 // would no longer have.
 func (d *Draft) Risks(v state.View, detached []*api.DetachedData, accepted []string) []*api.Risk {
-	all := d.checkoutRisks(v)
+	all := append(d.checkoutRisks(v), d.dataRisks...)
 	for _, text := range d.Lockouts {
 		all = append(all, &api.Risk{Name: api.RiskLockout, Text: text})
 	}

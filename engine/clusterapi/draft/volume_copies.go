@@ -11,16 +11,25 @@ import (
 )
 
 // A volume's `copies` says whether all of its tasks use one copy ("one"), or each node has its own ("per_node"). This
-// file warns if a stack needs that choice and hasn't made it. It also refuses "one" while several nodes have a copy,
-// and advises which to keep.
+// file reports a stack that needs that choice and hasn't made it. It also refuses "one" while several nodes have a
+// copy, and advises which to keep.
 
-// warnOfUndecidedCopies warns of data that needs a choice of copies. A playbook gets all of these warnings. An
-// operator's change, such as scaling, only gets those that it causes.
-func (c *dataCheck) warnOfUndecidedCopies() {
+// checkUndecidedCopies refuses a release that would begin to split data. It only warns of data that is split already,
+// or that the stack runs with like that. An operator's change, such as scaling, only gets the warnings that it causes.
+func (c *dataCheck) checkUndecidedCopies() {
+	if len(c.problems) > 0 {
+		return // they may be about the same data, and have more specific advice
+	}
 	rows := c.view.VolumesOf(c.next.Name)
 	known := c.oldGroups.Warnings(rows)
+	deployed := place.GroupsIn(c.view, lastDeployment(c.view, c.next.Name).GetSpec()).Warnings(rows)
 	for _, w := range c.nextGroups.Warnings(rows) {
-		if c.draft.isFromPlaybook() || !slices.Contains(known, w) {
+		isAboutSameData := func(other place.Warning) bool { return other.Name == w.Name }
+		existsAlready := slices.ContainsFunc(known, isAboutSameData) || slices.ContainsFunc(deployed, isAboutSameData)
+		isSplit := len(existingCopies(c.view, c.next.Name, w.Name)) > 1
+		if !existsAlready && !isSplit && !c.draft.isRollback {
+			c.refuse(w.Origin, "%s", w.Text)
+		} else if c.draft.isFromPlaybook() || !slices.Contains(known, w) {
 			c.warn("%s", w)
 		}
 	}

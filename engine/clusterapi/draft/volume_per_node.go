@@ -1,6 +1,8 @@
 package draft
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/volume/place"
@@ -36,19 +38,36 @@ func (c *dataCheck) checkSharedWithGlobal(svc *api.ServiceSpec) {
 	}
 }
 
-// warnOfMemoryVolumes warns of volumes in memory that several services mount. They hold no data, so they tie no task to
-// a node.
-func (c *dataCheck) warnOfMemoryVolumes() {
+// checkMemoryVolumes refuses a volume in memory whose services could run on different nodes, unless they share it
+// already. It holds no data, so it ties no task to a node.
+func (c *dataCheck) checkMemoryVolumes() {
 	for _, vol := range c.next.Volumes {
-		if vol.Options["type"] != api.MountTmpfs || len(c.view.Nodes()) < 2 {
+		if vol.Options["type"] != api.MountTmpfs {
 			continue
 		}
 		placedFreely := filter(c.next.Services, func(svc *api.ServiceSpec) bool {
 			return spec.Mounts(svc.Task, vol.Name) && svc.Placement.GetNear() == "" && svc.Mode != api.ModeGlobal
 		})
-		if len(placedFreely) > 1 {
-			c.warn("volume %q is in the memory of each node, so %s only share it on one node: "+
-				"run one near the other", vol.Name, namesOf(placedFreely))
+		if len(placedFreely) < 2 || c.runOnOneNode(placedFreely) {
+			continue
 		}
+		isNewUser := func(svc *api.ServiceSpec) bool { return !spec.Mounts(taskOf(c.old, svc.Name), vol.Name) }
+		existsAlready := !slices.ContainsFunc(placedFreely, isNewUser)
+		c.refuseUnless(existsAlready || c.draft.isRollback, vol.Origin,
+			"volume %q is in the memory of each node, so %s only share it on one node: run one near the other, "+
+				"constrain them to one node, or give each a volume of its own", vol.Name, namesOf(placedFreely))
 	}
+}
+
+// runOnOneNode reports whether other data, or the lack of other nodes, keeps some services together.
+func (c *dataCheck) runOnOneNode(services []*api.ServiceSpec) bool {
+	group := c.nextGroups.Of(services[0].Name, firstSlot)
+	isOutside := func(svc *api.ServiceSpec) bool { return c.nextGroups.Of(svc.Name, firstSlot) != group }
+	if group != nil && !slices.ContainsFunc(services, isOutside) {
+		return true
+	}
+	suitable := filter(c.view.Nodes(), func(n *api.Node) bool {
+		return slices.ContainsFunc(services, func(svc *api.ServiceSpec) bool { return spec.Fits(svc, n) })
+	})
+	return len(suitable) < 2
 }

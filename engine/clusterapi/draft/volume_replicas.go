@@ -56,7 +56,7 @@ func (c *dataCheck) missingChoice(m *api.Mount, name string) string {
 
 // hasDeclaredReplicas reports whether a service is from a Compose file that gives it several replicas.
 func (c *dataCheck) hasDeclaredReplicas(svc *api.ServiceSpec) bool {
-	if !spec.HasYAMLOrigin(svc) && !spec.HasComposeSemantics(svc) {
+	if !isFromCompose(svc) {
 		return false
 	}
 	return c.draft.isFromPlaybook() || spec.MaxReplicas(serviceIn(lastDeployment(c.view, c.next.Name), svc.Name)) > 1

@@ -51,7 +51,7 @@ func (c *dataCheck) reportSpreadData(group *place.Group) {
 			"%s, but %s is on node %q and %s on node %q: %s",
 			sharing, describeRow(stays), target, describeRow(moves), c.ledger.NodeName(moves),
 			c.moveFirst(moves, c.view.Node(stays.NodeId)))
-	case existedBefore || split.isSharedAlready || c.canJoinAnyCopy(group, split):
+	case existedBefore, split.isSharedAlready, c.draft.isRollback && c.canJoinAnyCopy(group, split):
 		c.warn("%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
 			"node; %s, or set it to \"one\" to see how to merge them",
 			sharing, prose.List(split.nodes), describedName(split.name), perNodeAdvice)
@@ -79,8 +79,8 @@ func (c *dataCheck) firstSplitVolume(group *place.Group) *splitVolume {
 	return nil
 }
 
-// canJoinAnyCopy reports whether a new service may simply run beside one of the copies. All shared volumes must allow
-// that, as with shared = True, and no other data of the group may be on a further node.
+// canJoinAnyCopy reports whether a service that a rollback brings back can run beside one of the copies. All shared
+// volumes must allow that, as with shared = True, and no other data of the group may be on a further node.
 func (c *dataCheck) canJoinAnyCopy(group *place.Group, split *splitVolume) bool {
 	for _, name := range group.Shared {
 		if !c.nextGroups.MayStaySpread(name) {

@@ -1,11 +1,13 @@
 package draft
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/engine/volume/place"
 )
 
@@ -17,10 +19,23 @@ type writer struct {
 	dockerNames []string // only for a managed volume
 }
 
+// CheckWriters refuses to start a stopped stack while another one writes to one of its volumes.
+func CheckWriters(v state.View, stack string) error {
+	running := Running(v, stack)
+	if running == nil {
+		return nil
+	}
+	c := &dataCheck{view: v, ledger: place.NewLedger(v), old: running, next: running}
+	const startsStack = true
+	c.checkSecondWriters(startsStack)
+	return errors.Join(c.problems...)
+}
+
 // checkSecondWriters refuses a release in which services write to one Docker volume under two names. For example, the
 // volume "data" of stack shop is orch_shop_data in Docker, and another stack mounts that as an external volume. orch
-// takes them for different volumes, so neither writer would wait for the other to stop.
-func (c *dataCheck) checkSecondWriters() {
+// takes them for different volumes, so neither writer would wait for the other to stop. startsStack means that the
+// stack is stopped until then.
+func (c *dataCheck) checkSecondWriters(startsStack bool) {
 	ours := c.writersOf(c.next)
 	if len(ours) == 0 {
 		return
@@ -28,7 +43,7 @@ func (c *dataCheck) checkSecondWriters() {
 	all := slices.Clone(ours)
 	running := c.writersOf(c.old)
 	for _, st := range c.view.Stacks() {
-		if st.Name != c.next.Name {
+		if st.Name != c.next.Name && !st.Stopped { // a stopped one is checked when it starts
 			all = append(all, c.writersOf(Running(c.view, st.Name))...)
 		}
 	}
@@ -38,14 +53,14 @@ func (c *dataCheck) checkSecondWriters() {
 		}
 		for _, managed := range all {
 			if managed.data.Kind == api.VolumeManaged && slices.Contains(managed.dockerNames, external.data.Name) {
-				c.checkWriterPair(managed, external, running)
+				c.checkWriterPair(managed, external, running, startsStack)
 			}
 		}
 	}
 }
 
 // checkWriterPair reports two writers of one Docker volume. running has the stack's present writers.
-func (c *dataCheck) checkWriterPair(managed, external writer, running []writer) {
+func (c *dataCheck) checkWriterPair(managed, external writer, running []writer, startsStack bool) {
 	if managed.data.Shared && external.data.Shared {
 		return
 	}
@@ -61,9 +76,10 @@ func (c *dataCheck) checkWriterPair(managed, external writer, running []writer) 
 			return old.svc.Name == w.svc.Name && old.data.Name == w.data.Name
 		})
 	}
-	existsAlready := writesAlready(managed) && writesAlready(external)
-	// It is only a warning if the release adds neither writer, or if the other stack is stopped and so writes nothing.
-	c.refuseUnless(existsAlready || c.view.Stack(other.stack).GetStopped(), ours.svc.Origin,
+	// The other stack may have begun to write while this one was stopped.
+	startsBesideOther := startsStack && other.stack != ours.stack
+	existsAlready := writesAlready(managed) && writesAlready(external) && !startsBesideOther
+	c.refuseUnless(existsAlready, ours.svc.Origin,
 		"the external volume %q of %s is volume %q, which %s writes to, and a second writer can corrupt it: "+
 			"mount it with read_only = True, stop stack %q first, or declare both with shared = True",
 		external.data.Name, spec.ServiceID(external.stack, external.svc.Name),

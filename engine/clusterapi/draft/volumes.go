@@ -26,7 +26,8 @@ type dataCheck struct {
 }
 
 // checkData refuses a release whose tasks couldn't run with their data, or would be second writers, and lists the
-// volumes that it finds. What the stack runs with already is only a warning, so that it stays deployable.
+// volumes that it finds. What the stack runs with already is only a warning, so that it stays deployable. It leaves the
+// default number of copies in the spec.
 func (d *Draft) checkData(v state.View) error {
 	stack := d.Release.Spec
 	old := Running(v, stack.Name)
@@ -34,6 +35,7 @@ func (d *Draft) checkData(v state.View) error {
 		view: v, ledger: place.NewLedger(v), draft: d,
 		old: old, oldGroups: place.GroupsIn(v, old), next: stack, nextGroups: place.GroupsIn(v, stack),
 	}
+	c.settleDefaultCopies()
 	// Groups come first, because checkReachable leaves out its advice if they have reported which copy to keep.
 	for _, group := range c.nextGroups.All() {
 		c.checkGroup(group)
@@ -45,10 +47,10 @@ func (d *Draft) checkData(v state.View) error {
 			c.checkReplicasOfWriter(svc)
 		}
 	}
-	c.warnOfUndecidedCopies()
-	c.warnOfMemoryVolumes()
+	c.checkUndecidedCopies()
+	c.checkMemoryVolumes()
 	c.checkVolumeOptions()
-	c.checkSecondWriters()
+	c.checkSecondWriters(v.Stack(stack.Name).GetStopped() && !d.KeepStopped && !d.isRollback)
 	c.checkBackups()
 	if len(c.problems) > 0 {
 		return refusal(Invalid, errors.Join(c.problems...))
