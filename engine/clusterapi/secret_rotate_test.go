@@ -62,16 +62,8 @@ func TestRotateSecret(t *testing.T) {
 	d.create("old")
 	old := d.View().CurrentSecret("", "pw").Digest
 	for _, stack := range []string{"a", "b"} {
-		r, err := d.release(stack, &api.SecretSpec{Name: "pw", External: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "PW of service \"app\"") {
-			t.Errorf("the warnings are %q", r.Warnings)
-		}
-	}
-	if r, err := d.release("a", &api.SecretSpec{Name: "pw", External: true}); err != nil || len(r.Warnings) > 0 {
-		t.Errorf("the second release warns again: %v, %v", r, err)
+		_, err := d.release(stack, &api.SecretSpec{Name: "pw", External: true})
+		require.NoError(t, err)
 	}
 
 	plan := d.rotate(&api.RotateSecretRequest{Name: "pw", Value: []byte("new"), Confirm: true})

@@ -179,7 +179,6 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 		}
 		d.warn(cpuWarnings(v.Nodes(), spec.Programs(stack))...)
 	}
-	d.warn(exposureHints(old, stack)...)
 	d.warn(assetsWarnings(v, stack)...)
 	d.findDataLeftBehind(v)
 	d.warn(authLoopWarnings(v, stack)...)

@@ -79,34 +79,3 @@ func (b *Builder) checkSecretTexts(svc *api.ServiceSpec, values map[string]*api.
 	}
 	return nil
 }
-
-// exposureHints returns a hint for the first release of a stack that puts secrets into the environment of containers,
-// and one for the first that puts them into commands.
-func exposureHints(old, new *api.StackSpec) (hints []string) {
-	oldVariable, oldCommand := firstExposed(old)
-	variable, command := firstExposed(new)
-	if variable != "" && oldVariable == "" {
-		hints = append(hints, fmt.Sprintf("note: secrets in env, such as %s, can be read by `docker inspect` on the "+
-			"nodes; files can't: `orch doc secret`", variable))
-	}
-	if command != "" && oldCommand == "" {
-		hints = append(hints, fmt.Sprintf("note: secrets in commands, as in %s, can be read by `ps` and `docker "+
-			"inspect` on the nodes; files can't: `orch doc secret`", command))
-	}
-	return hints
-}
-
-// firstExposed names a stack's first variable of a container, and its first service with a command, that has a secret.
-func firstExposed(s *api.StackSpec) (variable, command string) {
-	for _, svc := range s.GetServices() {
-		for _, t := range secretTexts(svc.Task, "") {
-			switch {
-			case t.variable == "" && command == "":
-				command = fmt.Sprintf("service %q", svc.Name)
-			case t.variable != "" && variable == "" && svc.Task.Runtime == api.RuntimeDocker:
-				variable = fmt.Sprintf("%s of service %q", t.variable, svc.Name)
-			}
-		}
-	}
-	return variable, command
-}
