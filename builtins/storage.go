@@ -43,8 +43,9 @@ var volumeFunc = &Func{
 				"target, unless it is a replica or its stack has a ttl."},
 		{Name: "copies", Kind: copiesKind, Default: "None",
 			Doc: `With "one", all tasks that mount it run on one node and see the same files. With "per_node", each ` +
-				"node has its own copy. None means one copy if several services mount it, and otherwise a copy on " +
-				"each node. Several replicas may only write to it if this is set, or its name has task.slot."},
+				"node has its own copy. None means one copy if several services or a job's tasks mount it, and " +
+				"otherwise a copy on each node. Several replicas may only write to it if this is set, or its name " +
+				"has task.slot."},
 		{Name: "renamed_from", Kind: textKind, Default: "None", PerTask: true,
 			Doc: "Its previous name in this stack. It keeps that volume's data and backups; if only the new name " +
 				"includes task.slot, slot 1 gets them. It has no effect if the cluster has no such volume."},

@@ -48,7 +48,6 @@ func (im *importer) mountAsVolume(s *service, d *store, m mounted) {
 func (im *importer) bindLocal(s *service, m mounted, d *store, deployed *api.Mount) {
 	im.noteBind(m, d, deployed)
 	m.create = m.create && im.mayCreate(m, d, deployed)
-	m.isProject = true
 	im.steps.addBind(s, m, im.inFolder(d.path))
 }
 

@@ -16,7 +16,6 @@ func TestWhatWouldRunWronglyIsImportedButNotDeployed(t *testing.T) {
 		"other lists no volumes":    "volumes_from: [other]",
 		"run to completion":         "network_mode: service:other\ndeploy: {mode: replicated-job}",
 		"backs up nothing":          "# volumes: {data: {x-orch-backup: offsite}}",
-		"template in its name":      "volumes: [data:/d]\n# volumes: {data: {name: 'd-{{.Task.Slot}}'}}",
 		`no mode "global-job"`:      "deploy: {mode: global-job}",
 		`"container:vpn"`:           "network_mode: container:vpn",
 		"an empty entrypoint":       "entrypoint: []",

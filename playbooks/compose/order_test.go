@@ -43,9 +43,9 @@ func TestAWriterStopsFirstWhateverItsFileSays(t *testing.T) {
 		{"volumes: [./site:/app, data:/d]", "", stop, stop},
 		{"volumes_from: [db]", "  db: {image: x, volumes: [data:/d]}", stop, stop},
 		{"init: true", "  side: {image: x, network_mode: 'service:web', volumes: [data:/d]}", stop, stop},
-		{"volumes: [./missing:/d]", "", start, stop}, // elsewhere, it is a volume without the project's files
-		{"volumes: [./site:/app]", "", start, start},
-		{"volumes: [./site/index.html:/index.html]", "", start, start},
+		{"volumes: [./missing:/d]", "", stop, stop},
+		{"volumes: [./site:/app]", "", stop, start}, // here, the folder may have any data
+		{"volumes: [./site/index.html:/index.html]", "", stop, start},
 		{"volumes: ['data:/d:ro', /run/docker.sock:/s], tmpfs: [/tmp]", "", start, start},
 	} {
 		t.Run(c.keys, func(t *testing.T) {

@@ -11,22 +11,17 @@ import (
 	"orch/internal/spelling"
 )
 
-// checkBackups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack
-// has already, or that a rollback brings back, never keeps a release from starting.
+// checkBackups refuses a new backup that could never be taken. A backup that the stack has already, or that a rollback
+// brings back, never keeps a release from starting.
 func (c *dataCheck) checkBackups() {
 	// Backups are made for the spec in force, which differs from c.old after a release that has failed or paused. A
 	// backup in either of them counts as existing.
 	inForce := c.view.ReleaseInForce(c.next.Name).GetSpec()
 	for _, vol := range c.next.Volumes {
-		oldBackup := spec.DeclaredVolume(inForce, vol.Name).GetBackup()
 		if vol.Backup == nil {
-			if oldBackup != nil {
-				c.warn("warning: volume %q will no longer be backed up; its backups on %s stay",
-					vol.Name, oldBackup.Target)
-			}
 			continue
 		}
-		c.warnOfPartialDump(vol)
+		oldBackup := spec.DeclaredVolume(inForce, vol.Name).GetBackup()
 		hasTargetAlready := oldBackup.GetTarget() == vol.Backup.Target ||
 			spec.DeclaredVolume(c.old, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
 		tolerated := hasTargetAlready || !c.draft.hasNewContent
@@ -38,20 +33,6 @@ func (c *dataCheck) checkBackups() {
 				"volume %q can't be backed up, as restic is missing on %s: run "+
 					"`orch bootstrap --install-restic`, or install it there, as with `apt-get install restic`",
 				vol.Name, prose.First(maxNamed, names))
-		}
-	}
-}
-
-// warnOfPartialDump warns about a dump whose service may keep a part of its data elsewhere.
-func (c *dataCheck) warnOfPartialDump(vol *api.VolumeSpec) {
-	if vol.Backup.Consistency != api.ConsistencyDump {
-		return
-	}
-	for _, m := range spec.Find(c.next.Services, vol.Backup.Service).Task.Mounts { // Validate has found the service
-		if m.Type == api.MountVolume && m.Source != vol.Name && !m.ReadOnly {
-			c.warn("warning: a restore of the dump of volume %q keeps nothing that service "+
-				"%q writes to volume %q meanwhile; if that has a part of the database, keep all of it in one volume",
-				vol.Name, vol.Backup.Service, m.Source)
 		}
 	}
 }

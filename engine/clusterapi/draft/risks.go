@@ -19,8 +19,7 @@ var RiskNames = []string{
 // Risks returns the harms that a draft may do, except for the accepted ones. detached is the data that its services
 // would no longer have.
 func (d *Draft) Risks(v state.View, detached []*api.DetachedData, accepted []string) []*api.Risk {
-	all := d.checkoutRisks(v)
-	all = append(all, d.oldImageRisks()...)
+	all := slices.Concat(d.checkoutRisks(v), d.dataRisks, d.oldImageRisks())
 	for _, text := range d.Lockouts {
 		all = append(all, &api.Risk{Name: api.RiskLockout, Text: text})
 	}
