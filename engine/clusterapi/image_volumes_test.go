@@ -9,7 +9,6 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/spec"

@@ -15,8 +15,8 @@ import (
 	"orch/engine/state"
 )
 
-// report changes the status of a task, as its agent would.
-func (d *desk) report(id string, change func(*api.TaskStatus)) {
+// reportTask changes the status of a task, as its agent would.
+func (d *desk) reportTask(id string, change func(*api.TaskStatus)) {
 	task := proto.CloneOf(d.View().Task(id))
 	change(task.Status)
 	_, err := d.world.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
@@ -34,7 +34,7 @@ func withDataInContainer(t *testing.T) *desk {
 	d.apply(&api.ApplyRequest{})
 	require.NoError(t, d.world.Advance(time.Minute))
 	d.keeps()
-	d.report("s/db.1#1", func(s *api.TaskStatus) { s.ImageVolumes = []string{"/data"} })
+	d.reportTask("s/db.1#1", func(s *api.TaskStatus) { s.ImageVolumes = []string{"/data"} })
 	return d
 }
 
@@ -82,7 +82,7 @@ func TestChangesToAWritableConfigAreKept(t *testing.T) {
 	}
 	require.NoError(t, deploy("light"))
 	node := d.newestTask().NodeId
-	d.report("s/db.1#1", func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} })
+	d.reportTask("s/db.1#1", func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} })
 
 	require.ErrorContains(t, deploy("dark"), "db has changed /c")
 	_, err := d.ScaleService(t.Context(), connect.NewRequest(&api.ScaleServiceRequest{Service: "s/db"}))

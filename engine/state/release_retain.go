@@ -39,12 +39,6 @@ func releasesForRollbacks(all []*api.Release) (numbers []uint64) {
 	return numbers
 }
 
-// IsRecentVersion reports whether a release is among the newest versions of its stack. If later releases are missing,
-// they have then brought no version that worked.
-func (v View) IsRecentVersion(r *api.Release) bool {
-	return slices.Contains(releasesForRollbacks(v.Releases(r.Stack)), r.Number)
-}
-
 // IsRefresh reports whether a release only installs newer images.
 func IsRefresh(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.Refresh("").Code }
 

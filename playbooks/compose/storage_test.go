@@ -121,7 +121,7 @@ func TestKindsOfNewMounts(t *testing.T) {
 		{"./new:/x", "/x", "bind ./new create", "volume new", ""},
 		{"./data:/x", "/x", "bind ./data", "volume data", ""},
 		{"./state:/x", "/x", "bind ./state", "volume state", "has the files of ./state"},
-		{"./Caddyfile:/x", "/x", "bind ./Caddyfile", "config Caddyfile rw", "is lost when it is replaced"},
+		{"./Caddyfile:/x", "/x", "bind ./Caddyfile", "config Caddyfile rw", ""},
 		{"./app.db:/x", "/x", "bind ./app.db", "bind ./app.db", "constraints: [node.hostname == NODE]"},
 		{"./src:/x", "/x", "bind ./src", "volume src", "add :ro"},
 		{string(d) + ":/x", "/x", "bind .", "bind .", "has to exist on the node"},

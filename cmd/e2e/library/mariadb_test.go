@@ -81,7 +81,7 @@ func TestMariaDBAcceptsThePasswordsThatClientsHave(t *testing.T) {
 		for _, password := range passwords {
 			content += fmt.Sprintf("%s/password %x\n", s.dir, password)
 		}
-		s.install("lib/mariadb/scripts/other-passwords", []byte(content))
+		s.install("lib/mariadb/scripts/also-accepted", []byte(content))
 	}
 	run(`mariadb-install-db --no-defaults --datadir="$top/volume" --skip-test-db --innodb-log-file-size=4M \
 			--auth-root-socket-user="$(id -un)"

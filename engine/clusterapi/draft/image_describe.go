@@ -34,11 +34,11 @@ func (b *Builder) findImagePaths(
 			pulled = addUse(pulled, d.Release.Stack, program)
 		}
 	}
-	if len(pulled) == 0 {
+	if len(pulled) == 0 || b.Nodes == nil {
 		return byProgram
 	}
 
-	nodes := b.awaitDockerNodes(ctx)
+	nodes := b.nodesToDescribe(ctx, services)
 	needsRegistry := imagesNeedingRegistry(v, old, d.Release.Spec, pulled)
 	answers := mapInParallel(pulled, func(use *imageUse) []imageAnswer {
 		return b.askForVolumes(ctx, use, nodes, needsRegistry[use])
@@ -61,6 +61,17 @@ func (b *Builder) findImagePaths(
 		}
 	}
 	return byProgram
+}
+
+// nodesToDescribe returns the nodes that can describe images. It only waits for one if an agent would refuse a task
+// whose VOLUMEs were missed.
+func (b *Builder) nodesToDescribe(ctx context.Context, services []*api.ServiceSpec) []*api.Node {
+	b.awaitFirstReport(ctx)
+	isKept := func(svc *api.ServiceSpec) bool { return svc.Task.KeepImageVolumes }
+	if !slices.ContainsFunc(services, isKept) && !slices.ContainsFunc(b.View().Nodes(), canUseDocker) {
+		return nil
+	}
+	return b.awaitDockerNodes(ctx)
 }
 
 // imagesNeedingRegistry returns the images whose VOLUMEs have to come from the registry if no node has a copy.

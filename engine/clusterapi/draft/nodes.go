@@ -27,12 +27,12 @@ func (b *Builder) awaitFirstReport(ctx context.Context) {
 // awaitDockerNodes returns the nodes that can resolve images, sorted by name.
 func (b *Builder) awaitDockerNodes(ctx context.Context) []*api.Node {
 	b.awaitFirstReport(ctx)
-	nodes := b.awaitNodes(ctx, connectTimeout, func(n *api.Node) bool {
-		return n.Status == api.NodeUp && spec.HasRuntime(n, api.RuntimeDocker)
-	})
+	nodes := b.awaitNodes(ctx, connectTimeout, canUseDocker)
 	slices.SortFunc(nodes, func(a, b *api.Node) int { return strings.Compare(a.Name, b.Name) })
 	return nodes
 }
+
+func canUseDocker(n *api.Node) bool { return n.Status == api.NodeUp && spec.HasRuntime(n, api.RuntimeDocker) }
 
 // awaitNodes returns the nodes that match, as soon as there is one, or nil after the timeout.
 func (b *Builder) awaitNodes(ctx context.Context, timeout time.Duration, matches func(*api.Node) bool) []*api.Node {

@@ -18,7 +18,7 @@ import (
 // dispatcher lists them in OtherPasswordsFile, and the scripts of mariadb() apply that.
 
 // OtherPasswordsFile is the path of a file among the library's scripts.
-const OtherPasswordsFile = "/opt/orch/other-passwords"
+const OtherPasswordsFile = "/opt/orch/also-accepted"
 
 // otherPasswordsInterval is how often a database with other passwords is planned for. A client that ends only causes a
 // plan if it has declared its dependency.

@@ -90,9 +90,6 @@ func TestMounts(t *testing.T) {
 		},
 		"no backup":      {volume(), &api.VolumeSpec{}, `volume "data" has no backups`},
 		"network volume": {volume(), &api.VolumeSpec{Options: nfs}, "back it up yourself"},
-		"image's VOLUME": {
-			&api.Mount{Type: api.MountVolume, Source: "data", FromImage: true}, &api.VolumeSpec{}, "VOLUME /data",
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			requireOutlook(t, outdated(t, func(stack *api.StackSpec, web *api.ServiceSpec) {

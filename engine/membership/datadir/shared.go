@@ -23,7 +23,7 @@ var ownNames = strings.Fields(`
 	format node-id keys.json membership.json host.json restored.json clock.json images.json replaced-volumes.json
 	read-folders.json dataplane.json inside.json mesh.key mesh.key.next
 	snapshots raft.db.new layers cluster-backup log-archive usage-history carrier deadlines frozen scratch transfer
-	project-folders volume-sources backup/after backup/cache backup/runs backup/snapshots
+	project-folders volume-sources written-files backup/after backup/cache backup/runs backup/snapshots
 	process/generations process/tasks process/volumes`)
 
 // checkNamesAreFree returns an error if orch has never used dir, and others have files there under orch's names.

@@ -165,7 +165,8 @@ func (c *comparison) copied(
 			f, ok := files[at]
 			if c.same("file "+at, content(file), f.content); ok && n == 0 {
 				c.same(topic+": read-only", want.ReadOnly, !f.writable)
-				c.same(topic+": writes reach the host", !want.ReadOnly, false, hints...)
+				// The node keeps the writes to a single file, but not those to the files of a folder.
+				c.same(topic+": writes last", !want.ReadOnly, f.writable && at == target, hints...)
 			}
 			delete(files, at)
 			n++

@@ -1,7 +1,7 @@
 # shellcheck shell=sh source-path=SCRIPTDIR
 # Logs in as the application does. A server without a free connection or without room still serves, so it only warns.
 
-# update_passwords applies the engine's changes to other-passwords. After a failure, the next check tries again.
+# update_passwords applies the engine's changes to also-accepted. After a failure, the next check tries again.
 update_passwords() (
 	set -e
 	. "${0%/*}/passwords.sh"

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2119,SC2120
 # What start.sh and health.sh share. A user can log in with its own password, and with those in other_passwords.
-other_passwords=$(cat "${0%/*}/other-passwords")
+other_passwords=$(cat "${0%/*}/also-accepted")
 
 # hex OPTIONS... prints what od reads. A pipeline would hide its failure, and give a user an empty password.
 hex() {
