@@ -48,8 +48,11 @@ type Task struct {
 
 // HasFilesOfSlot reports whether a task has writable configs, whose changes the next task of its slot gets.
 func (t *Task) HasFilesOfSlot() bool {
-	isReplica := t.Slot != "" && !t.Job && !t.Console && !IsScratch(t.ID)
-	return isReplica && slices.ContainsFunc(t.Files, (*api.TaskFile).GetWritable)
+	if t.Slot == "" || t.Job || t.Console || IsScratch(t.ID) {
+		return false
+	}
+	isSidecar := MainID(t.ID) != t.ID // it may have another user, so it has its own copies
+	return !isSidecar && slices.ContainsFunc(t.Files, (*api.TaskFile).GetWritable)
 }
 
 // ServiceID returns the id of the task's service, such as "shop/web".

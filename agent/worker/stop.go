@@ -120,7 +120,7 @@ func (a *actor) forget(ctx context.Context) bool {
 	a.w.mu.Lock()
 	a.forgotten = true
 	a.w.mu.Unlock()
-	a.removeWrittenFiles()
+	a.w.removeWrittenFiles(a.runtime, a.t.ID)
 	a.w.localChanges.Set()
 	return true
 }

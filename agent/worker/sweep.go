@@ -161,4 +161,5 @@ func (w *Worker) removeStray(ctx context.Context, r Runtime, id string, log loga
 		return
 	}
 	w.Archive.Forget(log)
+	w.removeWrittenFiles(r, id)
 }

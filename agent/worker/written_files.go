@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"orch/agent/task"
@@ -20,20 +21,21 @@ type writtenFilesKeeper interface {
 // saveInterval is how many of the writes to a config a power cut may lose.
 const saveInterval = time.Second
 
-// writtenFilesKeeper returns the task's runtime if that keeps the changes to configs, or else nil.
-func (a *actor) writtenFilesKeeper() writtenFilesKeeper {
-	if a.runtime == nil || a.w.isInner() { // a sidecar has the files of its task
+// writtenFilesKeeper returns a runtime, which may be nil, if it keeps the changes to configs; or else nil.
+func (w *Worker) writtenFilesKeeper(r Runtime) writtenFilesKeeper {
+	if r == nil || w.isInner() {
 		return nil
 	}
-	keeper, _ := a.runtime.(*timed).Runtime.(writtenFilesKeeper)
+	keeper, _ := w.runtimes[r.Name()].(*timed).Runtime.(writtenFilesKeeper)
 	return keeper
 }
 
 // keepWrittenFiles saves the changes to a running task's configs until ctx ends.
 func (a *actor) keepWrittenFiles(ctx context.Context) {
 	for {
+		began := time.Now()
 		err := a.saveWrittenFiles()
-		pause := saveInterval
+		pause := max(saveInterval, 20*time.Since(began)) // a file that has grown large must not keep the disk busy
 		if err != nil {
 			a.w.Logger.Warn("cannot save a task's files", "task", a.t.ID, "error", err)
 			pause = time.Minute
@@ -46,7 +48,7 @@ func (a *actor) keepWrittenFiles(ctx context.Context) {
 
 // saveWrittenFiles also reports the changed files, so that the engine sends the slot's next task to this node.
 func (a *actor) saveWrittenFiles() error {
-	keeper := a.writtenFilesKeeper()
+	keeper := a.w.writtenFilesKeeper(a.runtime)
 	if keeper == nil || !a.t.HasFilesOfSlot() {
 		return nil
 	}
@@ -57,14 +59,15 @@ func (a *actor) saveWrittenFiles() error {
 	return err
 }
 
-// removeWrittenFiles deletes what the tasks of a forgotten actor's slot have written, if it was the last of them.
-func (a *actor) removeWrittenFiles() {
-	keeper := a.writtenFilesKeeper()
-	if keeper == nil || a.t.Slot == "" || a.w.hasTaskIn(a.t.Slot) {
+// removeWrittenFiles deletes what the tasks of a slot have written, if the last of them has been removed.
+func (w *Worker) removeWrittenFiles(r Runtime, removedTask string) {
+	slot, _, _ := strings.Cut(removedTask, "#")
+	keeper := w.writtenFilesKeeper(r)
+	if keeper == nil || w.hasTaskIn(slot) {
 		return
 	}
-	if err := keeper.RemoveWrittenFiles(a.t.Slot); err != nil {
-		a.w.Logger.Warn("cannot remove a slot's files", "slot", a.t.Slot, "error", err)
+	if err := keeper.RemoveWrittenFiles(slot); err != nil {
+		w.Logger.Warn("cannot remove a slot's files", "slot", slot, "error", err)
 	}
 }
 

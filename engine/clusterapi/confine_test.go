@@ -183,7 +183,9 @@ type meanwhile struct {
 }
 
 func (m meanwhile) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error) {
-	m.happens()
+	if !query.GetImage().GetDescribe() { // the release that happens meanwhile asks that, too
+		m.happens()
+	}
 	return m.desk.Ask(ctx, node, query)
 }
 

@@ -219,19 +219,15 @@ func TestAPlanShowsWhatAnImageDeclares(t *testing.T) {
 		return strings.Join(r.Msg.Plan.Images[0].Declares, "\n")
 	}
 	const health = "app is ready once the image's health check succeeds: curl localhost"
-	const data = "app: its image's data in /data and /logs is deleted with each task"
 	for name, c := range map[string]struct {
 		change func(*api.ServiceSpec, *api.ImageDigest)
 		want   string
 	}{
-		"all":     {func(*api.ServiceSpec, *api.ImageDigest) {}, health + "\n" + data},
+		"all":     {func(*api.ServiceSpec, *api.ImageDigest) {}, health},
 		"nothing": {func(_ *api.ServiceSpec, a *api.ImageDigest) { a.Health, a.Volumes = nil, nil }, ""},
 		"no check wanted": {func(s *api.ServiceSpec, _ *api.ImageDigest) {
 			s.Task.Health = &api.HealthCheck{Type: api.HealthNone}
-		}, data},
-		"a mount": {func(s *api.ServiceSpec, a *api.ImageDigest) {
-			a.Health, s.Task.Mounts = nil, []*api.Mount{{Type: api.MountTmpfs, Target: "/data/"}}
-		}, "app: its image's data in /logs is"},
+		}, ""},
 		"another image": {func(_ *api.ServiceSpec, a *api.ImageDigest) {
 			a.Digest = "" // it isn't that of the registry, which nobody could ask
 		}, ""},
@@ -327,6 +323,7 @@ func TestOneNodeAsksTheRegistry(t *testing.T) {
 		d := newDesk(t)
 		d.tags["app:1"], d.nodes = &api.ImageDigest{Digest: "sha256:1"}, c.nodes
 		d.declare("missing", "app:1")
+		d.stack.Services[0].DiscardsImageVolumes = true // so that only the tag is looked up
 		got := d.plan().Images[0]
 		if asked := strings.Join(d.asked, " "); asked != c.asked || got.Resolved != c.want ||
 			!strings.Contains(got.Note, c.note) || c.note == "" && got.Note != "" {

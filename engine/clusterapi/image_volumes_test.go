@@ -206,10 +206,7 @@ func TestOnlyAWrittenVolumeOfAnImageIsAskedAbout(t *testing.T) {
 	for _, isUnwritten := range []bool{true, false} {
 		d := withDataInContainer(t)
 		d.isUnwritten = isUnwritten
-		d.declare(api.PullMissing, "db:1")
-		d.stack.Volumes = []*api.VolumeSpec{{Name: "own"}}
-		d.stack.Services[0].Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "own", Target: "/data"}}
-		r := d.apply(&api.ApplyRequest{Accept: []string{api.RiskEmptyData}})
-		require.Equal(t, isUnwritten, len(r.Detached) == 0)
+		d.setAgent(14) // it can't copy the data
+		require.Equal(t, isUnwritten, len(d.keeping("db:1").Detached) == 0)
 	}
 }

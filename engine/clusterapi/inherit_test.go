@@ -8,22 +8,11 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/dispatch"
 	"orch/engine/state"
 )
-
-// reportTask changes the status of a task, as its agent would.
-func (d *desk) reportTask(id string, change func(*api.TaskStatus)) {
-	task := proto.CloneOf(d.View().Task(id))
-	change(task.Status)
-	_, err := d.world.Propose(&api.Command{Kind: &api.Command_Reports{Reports: &api.Reports{
-		Reports: []*api.ReportStatus{{NodeId: task.NodeId, Statuses: []*api.TaskStatus{task.Status}}},
-	}}})
-	require.NoError(d, err)
-}
 
 // withDataInContainer returns a cluster whose service db has nothing mounted at the VOLUME /data of its image.
 func withDataInContainer(t *testing.T) *desk {
@@ -34,7 +23,7 @@ func withDataInContainer(t *testing.T) *desk {
 	d.apply(&api.ApplyRequest{})
 	require.NoError(t, d.world.Advance(time.Minute))
 	d.keeps()
-	d.reportTask("s/db.1#1", func(s *api.TaskStatus) { s.ImageVolumes = []string{"/data"} })
+	require.NoError(t, d.world.Report("s/db.1#1", func(s *api.TaskStatus) { s.ImageVolumes = []string{"/data"} }))
 	return d
 }
 
@@ -82,7 +71,7 @@ func TestChangesToAWritableConfigAreKept(t *testing.T) {
 	}
 	require.NoError(t, deploy("light"))
 	node := d.newestTask().NodeId
-	d.reportTask("s/db.1#1", func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} })
+	require.NoError(t, d.world.Report("s/db.1#1", func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} }))
 
 	require.ErrorContains(t, deploy("dark"), "db has changed /c")
 	_, err := d.ScaleService(t.Context(), connect.NewRequest(&api.ScaleServiceRequest{Service: "s/db"}))

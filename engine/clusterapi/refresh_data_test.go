@@ -67,33 +67,17 @@ func (d *refreshDesk) doctor() (text string) {
 	return text
 }
 
-func TestARefreshWarnsOfDataWithoutARecentBackup(t *testing.T) {
+func TestARefreshTakesASnapshotAndRecordsRecentBackups(t *testing.T) {
 	d := newRefreshDesk(t)
-	d.world.JumpClock(time.Since(d.world.Now) - 3*time.Hour) // a draft goes by the real clock
-	d.withData(nil)
-	d.redeploy()
-	d.push("web:1", 2)
-	require.Empty(t, d.refresh().Warnings)
-	d.push("db:1", 2)
-	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "db writes to volume s/data, which has no backups")
-
 	d.withBackups()
 	d.redeploy()
-	d.push("db:1", 3)
-	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "run `orch backup run s/data` first")
-
-	d.world.JumpClock(time.Since(d.world.Now) - 30*time.Minute)
-	require.NoError(t, d.world.RunBackup(&api.RunBackupRequest{Subject: "s/data", Kind: api.RunBackup}))
-	d.settle()
-	d.push("db:1", 5)
-	require.Contains(t, strings.Join(d.refresh().Warnings, "\n"), "without what was written since")
-
 	d.world.JumpClock(time.Since(d.world.Now))
 	require.NoError(t, d.world.RunBackup(&api.RunBackupRequest{Subject: "s/data", Kind: api.RunBackup}))
 	d.settle()
 	d.push("db:1", 4)
 	r := d.refresh()
 	require.Empty(t, r.Warnings)
+	require.Equal(t, []string{"data"}, d.View().Release("s", r.Release).Snapshots)
 	require.Equal(t, d.View().BackupsOf("s/data")[0].Id, d.View().Release("s", r.Release).Refresh.Backups[0].Id)
 }
 
@@ -187,17 +171,6 @@ func TestAFailedRefreshNamesItsBackup(t *testing.T) {
 			require.False(t, v.NeedsOperator())
 		})
 	}
-}
-
-func TestTheDataOfAnImagesVolumeIsWarnedOf(t *testing.T) {
-	d := newRefreshDesk(t)
-	db := spec.Find(d.playbook.Services, "db")
-	db.Task.Image = "db:latest"
-	db.Task.KeepImageVolumes = true
-	db.Refresh = &api.RefreshPolicy{Hours: "03:00-04:00"}
-	d.push("db:latest", 1)
-	d.tags["db:latest@sha256:1"] = &api.ImageDigest{Volumes: []string{"/data"}, Described: true}
-	require.Contains(t, strings.Join(d.redeploy().Warnings, "\n"), "db is never refreshed by itself")
 }
 
 func TestTheWayBackFromARefreshSparesAnArchiveThatWorks(t *testing.T) {

@@ -46,3 +46,29 @@ func TestOnlyANewImageTakesASnapshot(t *testing.T) {
 	require.Empty(t, deploy("db:4", "2", plain(), api.RiskNoSnapshot))
 	require.Empty(t, deploy("db:5", "2", &api.VolumeSpec{Name: "v", NoBackup: true}))
 }
+
+func TestDefaultSnapshotsSuitEveryWriter(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas  int32
+		isStopped bool
+	}{"replicas on one copy": {2, false}, "a stopped stack": {1, true}} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t)
+			deploy := func(image string) {
+				d.publish(image)
+				stack := writerOf("s", &api.VolumeSpec{Name: "v", Copies: api.CopiesOne}, c.replicas)
+				stack.Services[0].Task.Image = image
+				stack.Services[0].Update = &api.RolloutPolicy{Order: api.OrderStopFirst, Parallelism: "1"}
+				_, err := d.tryDeploy(stack, &api.ApplyRequest{})
+				require.NoError(t, err)
+			}
+			deploy("db:1")
+			if c.isStopped {
+				require.NoError(t, d.world.SetStack("s", api.StackStop))
+			}
+			deploy("db:2")
+			require.Equal(t, api.OutcomeSucceeded, d.View().Release("s", 2).Outcome)
+			require.Len(t, d.View().VolumeSnapshotsOf("s"), 1)
+		})
+	}
+}

@@ -220,3 +220,13 @@ func (w *World) ensureNotReady(st *api.TaskStatus, message string) *api.TaskStat
 func hasProcess(s api.TaskState) bool {
 	return s >= api.TaskState_TASK_STATE_STARTING && !state.Ended(s)
 }
+
+// Report has the agent of a task add something to its status that the simulation doesn't make up.
+func (w *World) Report(id string, add func(*api.TaskStatus)) error {
+	node := w.State.View().Task(id).GetNodeId()
+	actual := w.agents[node].actual[id]
+	add(actual)
+	status := proto.CloneOf(actual)
+	status.TaskId = id
+	return w.commitReports(&api.ReportStatus{NodeId: node, Statuses: []*api.TaskStatus{status}})
+}

@@ -110,7 +110,7 @@ func (w *writer) needsFirstRollout(r *api.Release, s *api.ServiceSpec) bool {
 		return false
 	}
 	// A new service may find data, for example if its stack was removed and is deployed again.
-	hasSnapshots := len(s.Update.GetSnapshot()) > 0 && w.HasVolumes(r.Stack)
+	hasSnapshots := len(spec.Snapshots(r, s)) > 0 && w.HasVolumes(r.Stack)
 	return hasSnapshots || hasRolloutJobs(s)
 }
 

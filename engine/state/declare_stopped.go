@@ -38,8 +38,10 @@ func (w *writer) startsStack(r *api.Release, st *api.Stack, wasStopped bool) boo
 
 // declareStopped creates a service again in a stack that stays stopped. old may be nil.
 func (w *writer) declareStopped(d declaredService, old *api.Service) {
-	waitsForJobs := hasRolloutJobs(d.spec) && w.needsFirstRollout(d.release, d.spec) && w.bringsOtherTasks(d, old)
-	if w.set >= provesStarts && waitsForJobs {
+	// The rollout waits until the stack starts.
+	needsRollout := w.needsFirstRollout(d.release, d.spec) && w.bringsOtherTasks(d, old)
+	hasWorkAtStart := hasRolloutJobs(d.spec) || len(d.release.Snapshots) > 0
+	if w.set >= provesStarts && needsRollout && hasWorkAtStart {
 		w.createService(d, old)
 		return
 	}

@@ -127,8 +127,7 @@ func TestADrainAwaitsTheRequestsThatHadBegunOnATCPPort(t *testing.T) {
 			require.EqualValues(t, 1, awaited())
 			pass(task, client, parts[1])
 			require.Zero(t, awaited())
-			pass(client, task, request)
-			require.Zero(t, awaited(), "it has begun during the drain")
+			require.Len(t, p.IdleConnections(), 1, "its next request would go to another task")
 		})
 	}
 }

@@ -47,8 +47,8 @@ func addFiles(q *request, t *task.Task, paths []string, daemon traits) error {
 		case strings.Contains(target, ":"):
 			return fmt.Errorf("cannot label file %q for SELinux, as its path %q has a colon: choose another path",
 				f.Name, target)
-		case f.Writable:
-			q.host.Binds = append(q.host.Binds, m.Source+":"+target+":rw,Z")
+		case f.Writable: // the slot's other tasks have the same file, so its label must not be private
+			q.host.Binds = append(q.host.Binds, m.Source+":"+target+":rw,z")
 		default:
 			q.host.Binds = append(q.host.Binds, m.Source+":"+target+":ro,Z")
 		}

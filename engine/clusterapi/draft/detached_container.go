@@ -29,8 +29,9 @@ func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.Detac
 		}
 		// A task's status lists the VOLUMEs of its image that have no mount. One such task is enough for the report.
 		for t := range c.view.EachTaskOf(spec.ServiceID(c.next.Name, svc.Name)) {
-			hasData := state.Live(t) && slices.Contains(t.Status.GetImageVolumes(), path.Clean(m.Target))
-			if hasData && !c.isInherited(m, t) {
+			hasData := slices.Contains(t.Status.GetImageVolumes(), path.Clean(m.Target))
+			mayBeOfSidecar := !hasData && m.FromImage && len(old.Task.GetSidecars()) > 0 // no status lists those
+			if state.Live(t) && (mayBeOfSidecar || (hasData && !c.isInherited(m, t))) {
 				all = append(all, c.describeCovered(svc, m, t))
 				break
 			}
@@ -49,11 +50,14 @@ func (c *mountCheck) isInherited(m *api.Mount, t *api.Task) bool {
 // release that was rolled back.
 func (c *mountCheck) copyWithData(m *api.Mount, t *api.Task) *api.Volume {
 	key := strings.TrimPrefix(t.SlotId, t.ServiceId+".")
-	row := c.view.CopyOn(api.VolumeID(c.next.Name, spec.Data{Name: m.Source}.NameInSlot(key)), t.NodeId)
-	if !row.GetExists() || row.Empty {
-		return nil
+	for _, row := range c.view.Copies(api.VolumeID(c.next.Name, spec.Data{Name: m.Source}.NameInSlot(key))) {
+		isOwn := row.NodeId == t.NodeId || slices.Contains(row.Slots, t.SlotId)
+		isEmpty := row.Empty && !row.Written
+		if isOwn && row.Exists && !row.InTrash() && !isEmpty {
+			return row
+		}
 	}
-	return row
+	return nil
 }
 
 func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.Task) *api.DetachedData {
@@ -74,12 +78,13 @@ func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.
 }
 
 // DetachedFiles returns the writable configs whose changes by tasks would be lost, because the release replaces the
-// file, or leaves its service no task.
+// file, or changes the number of replicas, each of which has its own.
 func (d *Draft) DetachedFiles(v state.View) (all []*api.DetachedData) {
 	for _, old := range Running(v, d.Release.Stack).GetServices() {
 		svc := spec.Find(d.Release.Spec.Services, old.Name)
 		next := svc.GetTask()
-		if svc.GetMode() == api.ModeReplicated && svc.Replicas == 0 {
+		isScaled := svc != nil && svc.Autoscale == nil && svc.Replicas != old.Replicas
+		if isScaled {
 			next = nil
 		}
 		var reported []string
@@ -87,7 +92,7 @@ func (d *Draft) DetachedFiles(v state.View) (all []*api.DetachedData) {
 			for _, p := range v.WrittenFilesKept(t, old.Task) {
 				if !slices.Contains(v.WrittenFilesKept(t, next), p) && !slices.Contains(reported, p) {
 					reported = append(reported, p)
-					all = append(all, describeDetachedFile(old.Name, p, t))
+					all = append(all, describeDetachedFile(old.Name, p, t, isScaled))
 				}
 			}
 		}
@@ -95,10 +100,13 @@ func (d *Draft) DetachedFiles(v state.View) (all []*api.DetachedData) {
 	return all
 }
 
-func describeDetachedFile(service, file string, t *api.Task) *api.DetachedData {
+func describeDetachedFile(service, file string, t *api.Task, isScaled bool) *api.DetachedData {
+	loss := "and would lose those changes"
+	if isScaled {
+		loss = "and only that replica has those changes"
+	}
 	return &api.DetachedData{
-		Service: service, Path: file, StartsEmpty: true,
-		Text: fmt.Sprintf("%s has changed %s, and would lose those changes", service, file),
+		Service: service, Path: file, StartsEmpty: true, Text: fmt.Sprintf("%s has changed %s, %s", service, file, loss),
 		Advice: fmt.Sprintf("To keep them, first merge them into your own file; `orch cp %s FILE` fetches them.",
 			shellwords.Quote(t.SlotId+":"+file)),
 	}

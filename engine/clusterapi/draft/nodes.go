@@ -32,7 +32,9 @@ func (b *Builder) awaitDockerNodes(ctx context.Context) []*api.Node {
 	return nodes
 }
 
-func canUseDocker(n *api.Node) bool { return n.Status == api.NodeUp && spec.HasRuntime(n, api.RuntimeDocker) }
+func canUseDocker(n *api.Node) bool {
+	return n.Status == api.NodeUp && spec.HasRuntime(n, api.RuntimeDocker)
+}
 
 // awaitNodes returns the nodes that match, as soon as there is one, or nil after the timeout.
 func (b *Builder) awaitNodes(ctx context.Context, timeout time.Duration, matches func(*api.Node) bool) []*api.Node {

@@ -83,6 +83,8 @@ func (b *Builder) Refresh(ctx context.Context, stack string, o RefreshOptions) (
 	record := proto.CloneOf(o.Record)
 	if record == nil {
 		record = &api.Refresh{Backups: d.findRecentBackups(v, time.Now())}
+	} else {
+		d.Release.Snapshots = nil // an automatic refresh has fresh backups, and a copy could outlast its window
 	}
 	if v.Cluster().GetVersion() >= state.KeepsTags {
 		d.Release.Refresh = record

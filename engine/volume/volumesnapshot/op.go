@@ -74,6 +74,10 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 		if !row.Exists || len(row.Slots) == 0 {
 			continue // it has no data, or no task would change it
 		}
+		isByDefault := !state.IsNamed(row, r.To.GetUpdate().GetSnapshot())
+		if isByDefault && r.To.GetMode() == api.ModeGlobal && v.Node(row.NodeId).GetStatus() != api.NodeUp {
+			continue // the rollout goes on without that node
+		}
 		// The first release has no earlier one to go back to, so only data from before it is worth a snapshot, such as
 		// an import. An adopted copy has older data than its row.
 		hasOlderData := row.Adopted || row.CreatedAt.AsTime().Before(release.GetCreatedAt().AsTime())
@@ -100,11 +104,23 @@ func canFinishAfterStop(v state.View, r *api.Rollout, rows []*api.Volume) bool {
 		return false // `before` hooks and these jobs run before the stop, and may migrate the data
 	}
 	for _, row := range rows {
-		if !isOnlyWriter(v, r, row) {
+		if !isOnlyWriter(v, r, row) || hasSeveralReplicas(v, r, row) {
 			return false
 		}
 	}
 	return true
+}
+
+// hasSeveralReplicas reports whether replicas of a rollout's service share a row. They take turns, so it is never at
+// rest.
+func hasSeveralReplicas(v state.View, r *api.Rollout, row *api.Volume) bool {
+	replicas := 0
+	for _, id := range row.Slots {
+		if slot := v.Slot(id); state.IsRegular(slot) && slot.ServiceId == r.ServiceId {
+			replicas++
+		}
+	}
+	return replicas > 1
 }
 
 // isOnlyWriter reports whether a rollout's service writes to a row, and nothing does once its old tasks have stopped. A

@@ -109,7 +109,8 @@ func (l *loop) expiryOf(snap *api.Volume, newer int) *timestamppb.Timestamp {
 // limitOf returns how many snapshots of a volume's copy are kept.
 func (l *loop) limitOf(snap *api.Volume) int {
 	r := l.view.Release(snap.Stack(), snap.Trash.Snapshot.Release)
-	if state.IsNamed(snap, r.GetSnapshots()) {
+	// After a failure, the next snapshot may only have what that release has damaged.
+	if r.GetOutcome() == api.OutcomeSucceeded && state.IsNamed(snap, r.Snapshots) {
 		return maxDefaultSnapshots
 	}
 	return maxSnapshots
