@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -206,7 +207,10 @@ func TestOnlyAWrittenVolumeOfAnImageIsAskedAbout(t *testing.T) {
 	for _, isUnwritten := range []bool{true, false} {
 		d := withDataInContainer(t)
 		d.isUnwritten = isUnwritten
-		d.setAgent(14) // it can't copy the data
+		older := proto.CloneOf(d.View().Node(d.newestTask().NodeId))
+		older.Facts.CommandSet = 14 // it can't copy the data
+		_, err := d.Propose(t.Context(), &api.Command{Kind: &api.Command_PutNode{PutNode: older}})
+		require.NoError(t, err)
 		require.Equal(t, isUnwritten, len(d.keeping("db:1").Detached) == 0)
 	}
 }

@@ -69,6 +69,9 @@ func (d *refreshDesk) doctor() (text string) {
 
 func TestARefreshTakesASnapshotAndRecordsRecentBackups(t *testing.T) {
 	d := newRefreshDesk(t)
+	d.world.JumpClock(time.Since(d.world.Now) - time.Hour) // a draft goes by the real clock
+	d.withData(nil)
+	d.redeploy()
 	d.withBackups()
 	d.redeploy()
 	d.world.JumpClock(time.Since(d.world.Now))

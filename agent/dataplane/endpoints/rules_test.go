@@ -179,9 +179,9 @@ func TestCertificatesInSecrets(t *testing.T) {
 	}
 }
 
-// Only a route with assets gets the draining tasks, including those of other nodes.
+// Each route gets the draining tasks, including those of other nodes.
 func TestDrainingTargetsForAssets(t *testing.T) {
-	for assets, want := range map[string]string{"": "", "/assets": "2 on , 3 on other, "} {
+	for assets, want := range map[string]string{"": "2 on , 3 on other, ", "/assets": "2 on , 3 on other, "} {
 		var tab table
 		tab.follow(&api.Endpoints{
 			Full: true, Routing: &api.EndpointRouting{HttpPort: 80, HttpsPort: 443},

@@ -174,7 +174,9 @@ func TestMariaDBAcceptsOldPasswordsWhileClientsNeedThem(t *testing.T) {
 func TestMariaDBOfAnEarlierReleaseNeedsItsNewScriptsForARotation(t *testing.T) {
 	c := newPasswordCluster(t, mariaDBCall)
 	current := c.bundle
-	isNew := func(f *api.BundleFile) bool { return strings.Contains(f.Path, "passwords") }
+	isNew := func(f *api.BundleFile) bool {
+		return strings.Contains(f.Path, "passwords") || strings.HasSuffix(f.Path, "/also-accepted")
+	}
 	c.bundle = &api.Bundle{Root: current.Root, Files: slices.DeleteFunc(slices.Clone(current.Files), isNew)}
 	c.bundle.Hash = eval.BundleHash(c.bundle)
 	c.release(c.deployment("one", ""))

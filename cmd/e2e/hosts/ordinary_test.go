@@ -22,8 +22,9 @@ import (
 // The stacks keep their data as WordPress with its database does, and as a typical Compose project does.
 const (
 	blogPlaybook = `
+tag, n = param("tag", default = ""), param("n", default = "")
 def app(name, image, **more):
-    return service(name, image = image + ":" + param("tag"), pull = "never", init = True, env = {"N": param("n")}, **more)
+    return service(name, image = image + ":" + tag, pull = "never", init = True, env = {"N": n}, **more)
 stack("blog", services = [
     app("db", "plain", mounts = [mount(volume("data"), "/data")]),
     app("site", "with-volume"),

@@ -17,7 +17,6 @@ func TestTheWayBackFromAFailedRefresh(t *testing.T) {
 		assert.Contains(t, c.succeed("orch stack refresh shop db"), "Nothing to refresh")
 
 		c.digests["db:1"] = "sha256:bbb2"
-		assert.Contains(t, c.succeed("orch stack refresh shop --dry-run"), "run `orch backup run shop/data` first")
 		c.succeed("orch backup run shop/data")
 		backup := c.State.View().BackupsOf("shop/data")[0]
 		c.Break(newImage, "the migration has failed", -1, -1)

@@ -65,7 +65,7 @@ func TestRenamedVolumesKeepTheirData(t *testing.T) {
 			plain, "wait 30m", old, "wait 30m", "orch volume rm shop/store",
 			command + " => error: .*`orch volume purge shop/store`.*--replace",
 			renamed + " => `orch volume purge shop/store`.*`" + command + " --replace`",
-			command + " --replace => can't be mounted", has, renamed, "orch volume ls --trash => shop/store .*removed",
+			command + " --replace => is now named", has, renamed, "orch volume ls --trash => shop/store .*removed",
 		},
 		"name that was purged": {
 			plain, "wait 30m", old, "wait 30m", "orch volume rm shop/store", "orch volume purge shop/store",

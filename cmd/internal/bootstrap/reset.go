@@ -205,7 +205,7 @@ func (h *hostRun) deleteOwnFiles(ctx context.Context) error {
 	others := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
 	if i := slices.Index(others, keptVolumes); i >= 0 {
 		others = slices.Delete(others, i, i+1)
-		h.warn(OpRemove, "the volumes of process tasks stay in %s/%s; `--reset --delete-data` deletes them",
+		h.warn(OpRemove, "the data of tasks stays in %s/%s; `--reset --delete-data` deletes it",
 			h.DataDir, keptVolumes)
 	}
 	if len(others) > 0 {

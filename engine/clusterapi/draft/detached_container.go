@@ -106,7 +106,8 @@ func describeDetachedFile(service, file string, t *api.Task, isScaled bool) *api
 		loss = "and only that replica has those changes"
 	}
 	return &api.DetachedData{
-		Service: service, Path: file, StartsEmpty: true, Text: fmt.Sprintf("%s has changed %s, %s", service, file, loss),
+		Service: service, Path: file, StartsEmpty: true,
+		Text: fmt.Sprintf("%s has changed %s, %s", service, file, loss),
 		Advice: fmt.Sprintf("To keep them, first merge them into your own file; `orch cp %s FILE` fetches them.",
 			shellwords.Quote(t.SlotId+":"+file)),
 	}

@@ -38,6 +38,9 @@ func canUseDocker(n *api.Node) bool {
 
 // awaitNodes returns the nodes that match, as soon as there is one, or nil after the timeout.
 func (b *Builder) awaitNodes(ctx context.Context, timeout time.Duration, matches func(*api.Node) bool) []*api.Node {
+	if found := filter(b.View().Nodes(), matches); len(found) > 0 {
+		return found
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	w := b.Watch()

@@ -41,7 +41,7 @@ func (s *service) assetsGrace(t *api.Task) time.Duration {
 	if spec.HasAssets(s.svc.Spec) {
 		return spec.AssetsGrace
 	}
-	// A strategy gives that time to the version that it replaces. Nothing does in a rollback, or to a superseded version.
+	// A strategy gives that time to the version that it replaces, but not to one that is rolled back or superseded.
 	r := s.view.Rollout(s.svc.RolloutId)
 	isWithdrawn := r != nil && (state.IsGoingBack(r) || t.Version != r.FromVersion)
 	if len(s.svc.Spec.Routes) > 0 && isWithdrawn {

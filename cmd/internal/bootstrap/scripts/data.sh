@@ -10,7 +10,8 @@ deletes_volumes=$3
 marks='node-id keys.json membership.json format orch.sock orch.log'
 files='lock host.json restored.json clock.json raft.db images.json replaced-volumes.json dataplane.json inside.json
 	mesh.key mesh.key.next environment engine.log orch.log.1 supervisor.pid read-folders.json'
-folders='raft.db.new cluster-backup log-archive usage-history carrier deadlines frozen project-folders volume-sources'
+folders='raft.db.new cluster-backup log-archive usage-history carrier deadlines frozen project-folders volume-sources
+	written-files'
 
 # Patterns for the names of orch's entries in folders that others may use too.
 hex8='[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
@@ -48,11 +49,12 @@ delete_within() {
 	rmdir "$parent" 2>/dev/null
 }
 
-# Moves the volumes of process tasks to where neither this script nor a later cluster takes them for its own.
+# Moves the volumes of process tasks, and the mounted files that tasks have changed, to where neither this script nor a
+# later cluster takes them for its own.
 keep_volumes() {
 	if [ "$deletes_volumes" = true ] || [ -L process ]; then return; fi
 	aside=$kept/$(date -u +%Y%m%d-%H%M%S)-$$
-	for volumes in process/volumes process/generations; do
+	for volumes in process/volumes process/generations written-files; do
 		if [ -z "$(ls -A "$volumes" 2>/dev/null)" ]; then continue; fi
 		(umask 077 && mkdir -p "$aside") && mv "$volumes" "$aside/" || exit 1
 	done
