@@ -54,6 +54,9 @@ var lost = map[string]string{
 	"service(at_most_one) defaults to False": "it is on for shared storage; the changelog says how to turn it off",
 	"job(at_most_one) defaults to False":     "None means the same for a job",
 
+	"service(keep_image_volumes) defaults to False": "the data is kept; the changelog says how to turn that off",
+	"job(keep_image_volumes) defaults to False":     "None means the same for a job",
+
 	"orch.v1.ApplyRequest.guard_checkout = 20 bool":       namedRisks,
 	"orch.v1.ApplyRequest.guard_data = 15 bool":           namedRisks,
 	"orch.v1.ApplyRequest.guard_passwords = 21 bool":      namedRisks,

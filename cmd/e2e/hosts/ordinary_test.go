@@ -1,9 +1,11 @@
 package hosts
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -119,7 +121,7 @@ func (u *ordinaryUse) events() []func() {
 		func() { scaleAndReturn("2") },
 		func() {
 			name := stack()
-			u.try("stack", "stop", name, "--yes")
+			u.try("stack", "stop", name)
 			u.try("stack", "start", name)
 		},
 		func() {
@@ -139,7 +141,13 @@ func (u *ordinaryUse) events() []func() {
 }
 
 // try runs a command, and reports whether it has succeeded.
-func (u *ordinaryUse) try(args ...string) bool { return u.Command(u.Hosts[0], args...).Run() == nil }
+func (u *ordinaryUse) try(args ...string) bool {
+	err := u.Command(u.Hosts[0], args...).Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		require.NotEqual(u, 2, exit.ExitCode(), "wrong usage: %q", args)
+	}
+	return err == nil
+}
 
 func (u *ordinaryUse) deploy(stack, tag string) bool {
 	file := map[string]string{"blog": "blog.star", "shop": "compose.yaml"}[stack]
