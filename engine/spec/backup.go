@@ -25,10 +25,16 @@ func MayGetDefaultBackup(stack *api.StackSpec, v *api.VolumeSpec) bool {
 	if isPreview := stack.Ttl != nil; isPreview || v.NoBackup {
 		return false
 	}
-	if v.Replica {
-		return false // the files of one member may be useless without its peers
+	if v.Replica && !hasFirstReplica(stack, v) {
+		return false
 	}
 	return whyNotCopyable(v) == ""
+}
+
+// hasFirstReplica reports whether a replica volume has a copy for slot 1, which is the one that is backed up.
+func hasFirstReplica(stack *api.StackSpec, v *api.VolumeSpec) bool {
+	svc := Find(stack.Services, BackupService(stack, &api.VolumeSpec{Name: v.Name, Backup: &api.BackupSpec{}}))
+	return svc.GetMode() == api.ModeReplicated && strings.Contains(v.Name, api.TaskPlaceholder("slot"))
 }
 
 // DefaultSnapshots returns the volumes that are copied before a service gets a new image: those that it writes to, and
@@ -40,8 +46,11 @@ func DefaultSnapshots(stack *api.StackSpec, svc *api.ServiceSpec) (names []strin
 		hasHistory := slices.ContainsFunc(Histories(stack), func(h History) bool {
 			return h.Volume == name || MayName(name, h.Of)
 		})
+		if vol == nil || vol.Replica || hasHistory {
+			continue // a replica that has gone back would no longer fit its peers, either
+		}
 		isDeclared := slices.Contains(svc.Update.GetSnapshot(), name)
-		if vol != nil && !isDeclared && !hasHistory && MayGetDefaultBackup(stack, vol) {
+		if !isDeclared && MayGetDefaultBackup(stack, vol) {
 			names = append(names, name)
 		}
 	}
@@ -160,7 +169,7 @@ func (v *validator) checkBackups() {
 
 // checkBackup reports what is wrong with a backup by itself.
 func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
-	if !IsName(b.Target) {
+	if !IsName(b.Target) && !b.Automatic { // the engine chooses the target of a default backup
 		problem("%q is not the name of a target, such as \"offsite\"; an admin adds one with "+
 			"`orch backup target add NAME URL`", b.Target)
 	}

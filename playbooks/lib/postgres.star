@@ -94,9 +94,9 @@ def postgres(
       name: the name of the service.
       version: the major version of PostgreSQL, 14 or newer. To change it, restore a backup.
       instances: 1, or 3 for a primary and two standbys, which Patroni and etcd manage.
-      backup: backup(), or False for no backups. None leaves a single instance to the daily backups
-        of its files that every volume has. With backup(), they are dumps. Unless it has a job in verify,
-        a verification checks that the dump loads and has the databases.
+      backup: backup(), or False for no backups. None means the daily backups that every volume
+        has: of the files of a single instance, and dumps of three. With backup(), they are dumps. Unless
+        it has a job in verify, a verification checks that the dump loads and has the databases.
       database: the database that is created at the first start. None means the user's name.
       user: the superuser that is created at the first start.
       settings: PostgreSQL's settings, such as {"max_connections": 200, "work_mem": "16MB"}.
@@ -147,6 +147,8 @@ def postgres(
         data = volume(name + "-data-1", backup = dumps, replica = False)
     else:
         dumps = backup and _dumps(backup, name, image, database, owned, host = host)
+        if backup == None:
+            dumps = _backup("", consistency = _dump_from(host))  # the engine fills in its target, if it has one
         data = volume(name + "-data-" + task.slot, backup = dumps, replica = True)
 
     # These are arguments of service(). The servers, etcd and the archive all get the common ones.
@@ -221,7 +223,7 @@ def _three(name, common, server, settings, publish, folder, secret_name):
         entrypoint = ["python3", "-B", _SCRIPTS + "/start_etcd.py"],
         env = env | {"ORCH_PG_ETCD_DATA": folder + "/etcd"},
         networks = [etcd_network],
-        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True), folder)],  # at the image's VOLUME
+        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True, backup = False), folder)],
         health = health.http("/health", port = 2379, interval = "2s", start_period = "2m"),
         **(common | one_per_node)
     )
@@ -254,15 +256,18 @@ def _three(name, common, server, settings, publish, folder, secret_name):
     )
     return [members, etcd]
 
+def _dump_from(host):
+    """Returns a dump. With a host, it comes from there, as the task may be a stale standby."""
+    return dump(postgres_dump(host = host).command, restore = postgres_dump().restore)
+
 def _dumps(given, name, image, database, owned, host):
-    """Returns a backup that takes dumps. With a host, they come from there, as the task may be a stale standby."""
-    dumps = postgres_dump()
+    """Returns a backup that takes dumps and verifies them."""
     query = database_query(owned)
     return _backup(
         given.target,
         every = given.every,
         keep = given.keep,
-        consistency = dump(postgres_dump(host = host).command, restore = dumps.restore),
+        consistency = _dump_from(host),
         before = given.before,
         after = given.after,
         timeout = given.timeout,

@@ -37,8 +37,8 @@ func backupTargetAdd() *cobra.Command {
 		Use: "add NAME URL", Short: "Test a place for backups, add it, and save its recovery key",
 		Long: `Add a place for backups. One node writes a test object there, all nodes read it,
 and one deletes it. From then on, the cluster's state is backed up there, and
-a stack's volumes are from its next deployment on, except for previews and
-replica volumes. URL is one of:
+a stack's volumes are from its next deployment on, except for previews. URL is
+one of:
 
   s3:HOST/BUCKET[/PATH]         or s3:http://HOST:PORT/BUCKET[/PATH]
   sftp:USER@HOST:/PATH          or sftp://USER@HOST:PORT//PATH
@@ -145,7 +145,7 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 		did = "Backup target " + name + " is unchanged"
 	}
 	return cli.Report(cmd, nil, "%s, tested on %s.\n"+
-		"Deploy each stack again to start the daily backups of its volumes, except for previews and replicas.\n"+
+		"Deploy each stack again to start the daily backups of its volumes, except for previews.\n"+
 		"The recovery key is in %s.\n%s", did, cli.Counted(len(r.Tested), "node"), path, keepTheKey)
 }
 

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -17,22 +18,26 @@ const backsUpByDefault = 15
 // rollback for those that are backed up now. Any other change only keeps those that the stack has, and adapts them to
 // its services.
 func (d *Draft) settleDefaultBackups(v state.View) {
-	if v.Cluster().GetVersion() < backsUpByDefault {
-		return
-	}
 	stack := d.Release.Spec
 	target := defaultBackupTarget(v, stack)
 	running := Running(v, stack.Name)
 	for i, vol := range stack.Volumes {
-		wouldEnd := d.isRollback && spec.DeclaredVolume(running, vol.Name).GetBackup() != nil
+		inForce := spec.DeclaredVolume(running, vol.Name).GetBackup()
+		wouldEnd := d.isRollback && inForce != nil
 		isNew := vol.Backup == nil && (d.isFromPlaybook() || wouldEnd) && spec.MayGetDefaultBackup(stack, vol)
 		if !isNew && !vol.Backup.GetAutomatic() {
 			continue
 		}
 		vol = proto.CloneOf(vol)
+		earlier := cmp.Or(vol.Backup, inForce)
 		vol.Backup = nil
-		if target != "" {
+		if target != "" && stack.Ttl == nil {
 			vol.Backup = spec.DefaultBackup(stack, vol, target)
+		}
+		// The members of postgres() take dumps, as freezing the primary would cause a failover.
+		if vol.Backup != nil && vol.Replica && earlier.GetConsistency() == api.ConsistencyDump {
+			vol.Backup.Consistency = api.ConsistencyDump
+			vol.Backup.Dump, vol.Backup.Restore = earlier.Dump, earlier.Restore
 		}
 		stack.Volumes[i] = vol
 	}
@@ -41,6 +46,9 @@ func (d *Draft) settleDefaultBackups(v state.View) {
 // defaultBackupTarget returns the target of a stack's default backups, or "" if there is none. They stay where they
 // are. New ones join the stack's other backups, so that all form a set, or else go to the cluster's first target.
 func defaultBackupTarget(v state.View, stack *api.StackSpec) string {
+	if v.Cluster().GetVersion() < backsUpByDefault {
+		return ""
+	}
 	running := Running(v, stack.Name).GetVolumes()
 	for _, vol := range slices.Concat(filter(running, hasDefaultBackup), stack.Volumes, running) {
 		if name := vol.Backup.GetTarget(); name != "" && v.BackupTarget(name) != nil {

@@ -1,0 +1,23 @@
+package compat
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+)
+
+func TestThreeInstancesOfPostgresGetDumpsByDefault(t *testing.T) {
+	c := newPasswordCluster(t, `postgres("db", 17, instances = 3, password = secret("pw", from_env = "PW"))`)
+	d := c.deployment("one", "")
+	require.Equal(t, api.OutcomeSucceeded, c.release(d))
+	require.Empty(t, c.deployment("one", "").Changes)
+	require.NoError(t, c.world.Advance(25*time.Hour))
+
+	v := c.world.State.View()
+	require.NotEmpty(t, v.BackupsOf("shop/db-data-1"))
+	require.Empty(t, v.BackupsOf("shop/db-etcd-1"))
+	require.Equal(t, api.ConsistencyDump, d.Release.Spec.Volumes[0].Backup.Consistency)
+}
