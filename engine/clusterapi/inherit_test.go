@@ -53,16 +53,25 @@ func TestANewVolumeInheritsTheDataInTheContainer(t *testing.T) {
 	heir := dispatch.Assignment(d.View(), nil, d.newestTask())
 	require.Equal(t, first.Id, heir.InheritsFrom)
 	require.Equal(t, []string{"/data"}, heir.InheritedFolders)
+}
 
-	returning := &api.Task{ServiceId: "s/db", SlotId: "s/db.1", Version: first.Version, Attempt: 3}
-	want := state.Inheritance{From: d.newestTask(), Paths: []string{"/data"}}
-	require.Equal(t, want, d.View().InheritedFolders(returning), "in a rollback")
+func TestAFailedReleaseReturnsTheDataToTheContainer(t *testing.T) {
+	d := withDataInContainer(t)
+	d.publish("db:2", "/data")
+	d.world.Break("db:2@sha256:1", "it crashes", -1, -1)
+	d.declare(api.PullMissing, "db:2")
+	d.stack.Services[0].Update = &api.RolloutPolicy{Parallelism: "1", OnFailure: api.OnFailureRollback}
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.Advance(time.Minute))
+
+	require.Equal(t, api.OutcomeRolledBack, d.View().Release("s", 2).Outcome)
+	require.Equal(t, "s/db.1#1", dispatch.Assignment(d.View(), nil, d.newestTask()).InheritsFrom)
 }
 
 func TestChangesToAWritableConfigAreKept(t *testing.T) {
 	d := newDesk(t)
 	deploy := func(content string, accept ...string) error {
-		stack := stackOf("s", container("db"))
+		stack := writerOf("s", &api.VolumeSpec{Name: "v"}, 1)
 		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
 		stack.Configs = []*api.ConfigSpec{{Name: "c", Content: []byte(content), Digest: digest}}
 		stack.Services[0].Task.Configs = []*api.FileRef{{Name: "c", Path: "/c", Digest: digest, Writable: true}}
@@ -76,6 +85,9 @@ func TestChangesToAWritableConfigAreKept(t *testing.T) {
 	require.ErrorContains(t, deploy("dark"), "db has changed /c")
 	_, err := d.ScaleService(t.Context(), connect.NewRequest(&api.ScaleServiceRequest{Service: "s/db"}))
 	require.ErrorContains(t, err, "--accept empty-data")
+
+	_, err = d.MoveVolume(t.Context(), connect.NewRequest(&api.MoveVolumeRequest{Volume: "s/v"}))
+	require.ErrorContains(t, err, "s/db.1 has changed /c")
 
 	for _, action := range []string{api.StackStop, api.StackStart} {
 		_, err := d.SetStack(t.Context(), connect.NewRequest(&api.SetStackRequest{Name: "s", Action: action}))

@@ -57,7 +57,10 @@ func filterPaths(paths, others []string) (common []string) {
 // to a version from before that.
 func (v View) pathsGivenUp(t *api.Task, earlier []*api.Task) (paths []string) {
 	next := v.Version(t.ServiceId, t.Version).GetTask()
-	if next.GetKeepImageVolumes() || v.Service(t.ServiceId).GetSpec().GetDiscardsImageVolumes() {
+	svc := v.Service(t.ServiceId)
+	// In a rollback, the operator hasn't chosen to discard the data now, even if that version's playbook says so.
+	discards := svc.GetSpec().GetDiscardsImageVolumes() && !IsGoingBack(v.Rollout(svc.RolloutId))
+	if next.GetKeepImageVolumes() || discards {
 		return nil
 	}
 	i := lastIndexFunc(earlier, func(old *api.Task) bool { return !old.Hold && len(v.keptPaths(old)) > 0 })

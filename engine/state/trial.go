@@ -45,7 +45,14 @@ func (v View) IsWithheld(t *api.Task) bool {
 		return false
 	}
 	r := v.Rollout(v.Service(t.ServiceId).GetRolloutId())
-	return t.Version == r.GetToVersion() && TrafficOf(r).Withheld
+	if t.Version != r.GetToVersion() {
+		return false
+	}
+	// A rollback may end a moment before the task that has failed its visit is told to stop.
+	if op := lastTrafficOp(r); r.Outcome == api.OutcomeRolledBack && isTrial(op) && op.Count == 0 {
+		return t.Version != v.Slot(t.SlotId).GetVersion()
+	}
+	return TrafficOf(r).Withheld
 }
 
 // cancelTrial returns slots to the tasks that a trial has kept, before its rollout is superseded or starts over.

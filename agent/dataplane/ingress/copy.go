@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -26,9 +27,11 @@ const (
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }}
 
 // copyBothWays copies in both directions, and counts the bytes to each side. It passes on the end of each direction, so
-// that half-closed connections work. tap may be nil, and must be safe for concurrent use. If it diverts a read,
-// copyBothWays returns that, and leaves the client's connection open.
-func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap pump.Tap) (diverted []byte) {
+// that half-closed connections work. tap may be nil, and must be safe for concurrent use. If it diverts the client,
+// copyBothWays leaves that connection open, and returns what was last read from it.
+func copyBothWays(
+	client, server net.Conn, toClient, toServer *byteCounter, tap pump.Tap,
+) (read []byte, isDiverted bool) {
 	var both sync.WaitGroup
 	tapped := &tappedPair{tap: tap}
 	oneWay := func(to, from net.Conn, sender pump.Peer, count *byteCounter) {
@@ -39,6 +42,7 @@ func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap 
 		err := copyConn(writer, from, count)
 		if tapped.end(sender, err) {
 			server.Close()
+			_ = client.SetReadDeadline(time.Now()) // this ends the other direction
 			return
 		}
 		if err != nil {
@@ -57,37 +61,45 @@ func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter, tap 
 	both.Go(func() { oneWay(client, server, pump.FromServer, toClient) })
 	oneWay(server, client, pump.FromClient, toServer)
 	both.Wait()
-	return tapped.diverted
+	if tapped.isDiverted {
+		_ = client.SetReadDeadline(time.Time{}) // it only fails if the connection is closed
+	}
+	return tapped.read, tapped.isDiverted
 }
 
 // tappedPair keeps a client from being diverted after the other direction has ended its connection.
 type tappedPair struct {
 	tap pump.Tap // may be nil
 
-	mu       sync.Mutex
-	hasEnded bool
-	diverted []byte
+	mu         sync.Mutex
+	hasEnded   bool
+	isDiverted bool
+	read       []byte // from the client, and not passed on
 }
 
-// end notes that one direction has ended with an error or nil, and reports whether the client was diverted.
+// end notes that one direction has ended with an error or nil, and reports whether the client is diverted.
 func (p *tappedPair) end(sender pump.Peer, err error) (isDiverted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.tap == nil || p.isDiverted {
+		return p.isDiverted
+	}
+	p.isDiverted = sender == pump.FromServer && err == nil && !p.hasEnded && p.tap.Diverts(nil)
 	p.hasEnded = true
-	if p.tap != nil && err == nil && p.diverted == nil {
+	if err == nil && !p.isDiverted {
 		p.tap.End(sender)
 	}
-	return p.diverted != nil
+	return p.isDiverted
 }
 
-// divert reports whether the tap takes a read from the client.
+// divert reports whether a read from the client is kept for another server.
 func (p *tappedPair) divert(read []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.hasEnded && p.tap.Diverts(read) {
-		p.diverted = bytes.Clone(read)
+	if p.isDiverted || (!p.hasEnded && p.tap.Diverts(read)) {
+		p.isDiverted, p.read = true, bytes.Clone(read)
 	}
-	return p.diverted != nil
+	return p.isDiverted
 }
 
 // tappedConn shows a tap what a peer sends to a connection.

@@ -53,7 +53,7 @@ func (s *sniffer) Read(from pump.Peer, data []byte, size int) (wantsMore bool) {
 
 func (s *sniffer) readFromClient(data []byte) {
 	if s.stage == awaitsResponse { // an upload doesn't hang while it is being sent
-		s.transfer.isUnclear = s.transfer.isUnclear || isRequestLine(data)
+		s.transfer.mustStay = s.transfer.mustStay || isRequestLine(data)
 		s.request.Pause()
 		s.request.Resume(time.Now())
 		return

@@ -178,16 +178,68 @@ func TestAKeptConnectionLeavesADrainingTask(t *testing.T) {
 	}
 }
 
-func TestAConnectionWithPipelinedRequestsStays(t *testing.T) {
-	p := start(t)
-	task := served(t, "v", false, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	c, err := net.Dial("tcp", publishTCP(t, p, task, directly))
-	require.NoError(t, err)
-	defer c.Close()
-	_, err = io.WriteString(c, strings.Repeat("GET / HTTP/1.1\r\nHost: a\r\n\r\n", 2))
-	require.NoError(t, err)
-	_, err = http.ReadResponse(bufio.NewReader(c), nil)
-	require.NoError(t, err)
-	p.AwaitRequests(map[string]bool{task.TaskId: true})
-	require.Empty(t, p.IdleConnections())
+func TestSomeConnectionsNeverMove(t *testing.T) {
+	for name, requests := range map[string]string{
+		"pipelined": strings.Repeat("GET / HTTP/1.1\r\nHost: a\r\n\r\n", 2),
+		"to close":  "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n",
+		"HTTP/1.0":  "GET / HTTP/1.0\r\n\r\n",
+	} {
+		p := start(t)
+		task := served(t, "v", false, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		c, err := net.Dial("tcp", publishTCP(t, p, task, directly))
+		require.NoError(t, err)
+		defer c.Close()
+		_, err = io.WriteString(c, requests)
+		require.NoError(t, err)
+		_, err = http.ReadResponse(bufio.NewReader(c), nil)
+		require.NoError(t, err)
+		p.AwaitRequests(map[string]bool{task.TaskId: true})
+		require.Empty(t, p.IdleConnections(), name)
+	}
+}
+
+func TestAnIdleConnectionOutlastsItsDrainedTask(t *testing.T) {
+	there := newOtherNode(t)
+	for name, reach := range map[string]func(*api.Target) *api.Target{"directly": directly, "relayed": there.target} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+			defer l.Close()
+			p := start(t)
+			p.Dial = there.dial
+			old := to(l.Addr().String())[0]
+			at := publishTCP(t, p, old, reach)
+			client, err := net.Dial("tcp", at)
+			require.NoError(t, err)
+			defer client.Close()
+			in := bufio.NewReader(client)
+			send := func() {
+				_, err := io.WriteString(client, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+				require.NoError(t, err)
+			}
+			receive := func() int {
+				response, err := http.ReadResponse(in, nil)
+				require.NoError(t, err)
+				return response.StatusCode
+			}
+			send()
+			task, err := l.Accept()
+			require.NoError(t, err)
+			_, err = http.ReadRequest(bufio.NewReader(task))
+			require.NoError(t, err)
+			_, err = io.WriteString(task, "HTTP/1.1 204 No Content\r\n\r\n")
+			require.NoError(t, err)
+			require.Equal(t, http.StatusNoContent, receive())
+
+			next := on(at, served(t, "new", false, http.NotFoundHandler()))
+			next.Service = "s/web"
+			p.Publish([]*api.Route{next})
+			draining := map[string]bool{reach(old).TaskId: true}
+			require.Empty(t, p.AwaitRequests(draining))
+			require.NoError(t, task.Close())
+			require.Eventually(t, func() bool { return len(p.InFlight(draining)) == 0 }, time.Minute, time.Millisecond)
+			send()
+			require.Equal(t, http.StatusNotFound, receive())
+		})
+	}
 }

@@ -17,7 +17,9 @@ type tcpTransfer struct {
 	head   []byte  // the start of a response whose head takes several reads
 	body   framing // its length is what is left
 
-	isUnclear bool // a response may be missing, as when the client pipelines its requests
+	// The connection can't move to another task: a response may be missing, as when the client pipelines its requests,
+	// or the client may be waiting for the connection's end.
+	mustStay bool
 }
 
 type transferStage uint8
@@ -45,16 +47,22 @@ func (s *sniffer) beginTransfer(request []byte) {
 		s.call.backend.sniffers.Store(s, nil)
 	}
 	s.endTransfer()
-	t.isUnclear = t.isUnclear || bytes.Count(request, []byte(" HTTP/1.1\r\n")) > 1
+	t.mustStay = t.mustStay || !isOneKeptRequest(request)
 	t.stage = awaitsHead
 	t.toHead = bytes.HasPrefix(request, []byte("HEAD "))
+}
+
+// isOneKeptRequest reports whether a read has a single request of HTTP/1.1, which doesn't ask to close its connection.
+func isOneKeptRequest(read []byte) bool {
+	asksToClose := bytes.Contains(read, []byte("onnection: close")) || bytes.Contains(read, []byte("onnection: Close"))
+	return !asksToClose && bytes.Count(read, []byte(" HTTP/1.1\r\n")) == 1
 }
 
 // followResponse takes one read from the task, whose data is nil if it was spliced; s.mu is held.
 func (s *sniffer) followResponse(data []byte, size int) {
 	t := &s.transfer
 	if t.stage == transferEnded {
-		t.isUnclear = true
+		t.mustStay = true
 	}
 	for t.stage == awaitsHead {
 		if len(t.head) > 0 {
@@ -69,7 +77,7 @@ func (s *sniffer) followResponse(data []byte, size int) {
 		t.head = nil
 		var head response
 		if end == 0 || head.parse(data[:end], t.toHead) != "" {
-			t.isUnclear = true
+			t.mustStay = true
 			s.endTransfer()
 			return
 		}
@@ -84,6 +92,7 @@ func (s *sniffer) followResponse(data []byte, size int) {
 
 // takeHead moves on after a head has been parsed, unless the response is an interim one.
 func (t *tcpTransfer) takeHead(head *response) {
+	t.mustStay = t.mustStay || head.closesConn
 	switch {
 	case head.status == http.StatusSwitchingProtocols:
 		t.stage, t.body = awaitsBody, framing{ends: byClose}

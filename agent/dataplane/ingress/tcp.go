@@ -133,10 +133,11 @@ func (f *frontend) passThrough(
 // serve connects the client to a task, and leaves both to the pump if it can take them.
 func (c *tcpCall) serve(client net.Conn, from net.Addr, start func(task net.Conn) error) {
 	joined := false
-	var diverted []byte
+	isDiverted := false
+	var read []byte // from a client that is diverted
 	defer func() {
-		if diverted != nil {
-			c.sniffer.Divert(client, diverted)
+		if isDiverted {
+			c.sniffer.Divert(client, read)
 		} else {
 			client.Close() // this is harmless after a join, as the pump has its own descriptors
 		}
@@ -174,7 +175,7 @@ func (c *tcpCall) serve(client net.Conn, from net.Addr, start func(task net.Conn
 		joined = c.backend.join(client, server, nil, nil, tap, c.Ended)
 	}
 	if !joined {
-		diverted = copyBothWays(client, server, nil, nil, tap)
+		read, isDiverted = copyBothWays(client, server, nil, nil, tap)
 	}
 }
 

@@ -163,10 +163,10 @@ func (s *side) forward(ending bool) error {
 		n += more
 		s.eof = more == 0 && err == nil
 	}
+	if err := s.divertToTap(buffer[:n]); err != nil {
+		return err
+	}
 	if n > 0 {
-		if err := s.divertToTap(buffer[:n]); err != nil {
-			return err
-		}
 		s.showTap(buffer[:n], n)
 	}
 	if s.eof && s.pair.tap != nil {

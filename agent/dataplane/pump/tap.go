@@ -23,7 +23,8 @@ type Tap interface {
 	Read(from Peer, data []byte, size int) (wantsMore bool)
 	// End is called when a peer has ended its stream.
 	End(from Peer)
-	// Diverts reports whether a read from the client is meant for another server. If so, it isn't passed to Read.
+	// Diverts reports whether a read from the client is meant for another server. If so, it isn't passed to Read. With
+	// no data, it reports whether the client should outlast a server that has ended its stream.
 	Diverts(data []byte) bool
 	// Divert then hands over the client's connection with that read, just before the pair ends.
 	Divert(client net.Conn, read []byte)
@@ -32,19 +33,24 @@ type Tap interface {
 // errDiverted says that a pair has ended, because its tap has taken the client.
 var errDiverted = errors.New("the client was diverted")
 
-// divertToTap ends the pair if its tap wants the client after a read from the socket.
+// divertToTap ends the pair if its tap wants the client after a read from the socket, which may be empty.
 func (s *side) divertToTap(data []byte) error {
 	p := s.pair
-	isOpen := !s.eof && !s.peer.eof && !s.hasUnsent()
-	if p.tap == nil || s != &p.client || !isOpen || !p.tap.Diverts(data) {
+	client := &p.client
+	isRequest := s == client && !p.server.eof
+	isServerEnd := s != client && len(data) == 0
+	if p.tap == nil || client.eof || client.hasUnsent() {
 		return nil
 	}
-	if err := p.loop.want(&s.watch, 0); err != nil {
+	if (!isRequest && !isServerEnd) || !p.tap.Diverts(data) {
+		return nil
+	}
+	if err := p.loop.want(&client.watch, 0); err != nil {
 		return err
 	}
 	p.leave()
-	p.tap.Divert(newConn(Client{fd: s.fd}), bytes.Clone(data))
-	s.fd = -1
+	p.tap.Divert(newConn(Client{fd: client.fd}), bytes.Clone(data))
+	client.fd = -1
 	p.discard()
 	return errDiverted
 }

@@ -85,7 +85,7 @@ func (r *Runtime) Remove(ctx context.Context, id string) error {
 			return fmt.Errorf("cannot remove task %q: %w", id, r.plain(err))
 		}
 	}
-	return r.files.Remove(id)
+	return r.removeFiles(ctx, id)
 }
 
 var errNotRunning = errors.New("it is not running")

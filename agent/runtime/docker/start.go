@@ -115,10 +115,8 @@ func (r *Runtime) tryCreate(ctx context.Context, t *task.Task) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if keepsWrittenFiles(t) {
-		if err := r.slotFiles(t.Slot).Share(t.ID, t.Files); err != nil {
-			return "", err
-		}
+	if err := r.shareWrittenFiles(ctx, t); err != nil {
+		return "", err
 	}
 	daemon, err := r.recentTraits(ctx)
 	if err != nil {

@@ -316,6 +316,7 @@ func writableFile(s *suite) {
 	for range 2 {
 		t := s.task("cat=/app.conf", "write=/app.conf", "cat=/app.conf")
 		t.Spec.User, t.Spec.Workdir = "1234:1235", "/"
+		t.Job = true // the tasks of a replica may share the file
 		t.Files = []*api.TaskFile{{Name: "app.conf", Mode: 0o644, Content: []byte("declared"), Writable: true}}
 		_, out := s.run(t)
 		s.want("output", out, "stdout: declared\nstdout: kept\n")

@@ -139,5 +139,20 @@ func (s Slot) save(own string, f *api.TaskFile) (isWritten bool, err error) {
 	return true, errors.Join(err, os.Chtimes(saved, info.ModTime(), info.ModTime()))
 }
 
+// Release frees the memory of the files that no task has any more. It must not run beside Share.
+func (s Slot) Release() {
+	entries, _ := os.ReadDir(s.live) // most slots have no such folder
+	for _, entry := range entries {
+		file := filepath.Join(s.live, entry.Name())
+		var st unix.Stat_t
+		if unix.Lstat(file, &st) == nil && st.Nlink == 1 {
+			_ = os.Remove(file) // Remove tries again
+		}
+	}
+	if len(entries) > 0 {
+		_ = os.Remove(s.live) // this fails unless it is empty
+	}
+}
+
 // Remove deletes the files of a slot that no longer has any task on the node.
 func (s Slot) Remove() error { return errors.Join(os.RemoveAll(s.live), os.RemoveAll(s.saved)) }

@@ -118,7 +118,7 @@ func TestImagesFromARegistry(t *testing.T) {
 	})
 	path := c.Write("shop.star", `
 stack(param("name"), services = [service("web", image = param("image", default = "`+image+`"),
-    pull = param("pull", default = "missing"),
+    pull = param("pull", default = "missing"), keep_image_volumes = False, # reading its VOLUMEs would be a pull
     entrypoint = ["/prog"], command = ["wait"], update = rollout(monitor = "0s"))])`)
 	says := func(code int, want string, args ...string) {
 		t.Helper()

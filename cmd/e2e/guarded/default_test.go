@@ -76,6 +76,21 @@ func TestDefaultNeedsNoClientToFindABrokenVersion(t *testing.T) {
 	}
 }
 
+func TestAVersionThatFailsItsVisitIsWithheldUntilItStops(t *testing.T) {
+	s := defaultSite(t, 1, 1, api.OrderStartFirst)
+	stable := s.tasks()[0].Version
+	s.world.Committed = func(v state.View, _ []state.Delta) error {
+		for _, task := range v.TasksOf(web) {
+			if task.Version != stable && state.RotationOf(task) == state.In {
+				require.True(t, v.IsWithheld(task))
+			}
+		}
+		return nil
+	}
+	everythingFails(s)
+	requireRolledBack(t, s.release(), "with status 500")
+}
+
 func TestDefaultRollsBackWithoutRestartingATask(t *testing.T) {
 	s := defaultSite(t, 5, 12, api.OrderStartFirst)
 	old := s.taskIDs()

@@ -8,6 +8,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // withoutExisting returns changes without those that would create a volume which exists.
@@ -47,7 +48,7 @@ func printVolumes(out io.Writer, volumes []*api.PlannedVolume, changes []*api.Ch
 
 // plannedVolumeText returns the line about the copies of a volume on some nodes.
 func plannedVolumeText(v *api.PlannedVolume, nodes string) string {
-	what := "volume " + v.Name
+	what := "volume " + spec.Shown(v.Name)
 	if v.Kind == api.VolumeFolder {
 		what = "folder " + v.Name
 	}

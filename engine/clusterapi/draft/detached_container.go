@@ -108,7 +108,7 @@ func describeDetachedFile(service, file string, t *api.Task, isScaled bool) *api
 	return &api.DetachedData{
 		Service: service, Path: file, StartsEmpty: true,
 		Text: fmt.Sprintf("%s has changed %s, %s", service, file, loss),
-		Advice: fmt.Sprintf("To keep them, first merge them into your own file; `orch cp %s FILE` fetches them.",
+		Advice: fmt.Sprintf("Fetch them with `orch cp %s FILE`, and merge them into your own file before you go ahead.",
 			shellwords.Quote(t.SlotId+":"+file)),
 	}
 }

@@ -27,8 +27,8 @@ func (c *dataCheck) checkReplicasOfWriter(svc *api.ServiceSpec) {
 		advice := "if the program can share its files, which a database can't, set " + choice +
 			"; if it replicates its data itself, put task.slot into that name"
 		if spec.HasYAMLOrigin(svc) {
-			advice = "if the program can share its files, which a database can't, set deploy.replicas and " +
-				"x-orch-copies in the Compose file"
+			advice = "if the program can share its files, which a database can't, set deploy.replicas in the " +
+				"Compose file"
 		}
 		c.refuse(svc.Origin, "service %q can't have %d replicas, because they would all write to %s: %s",
 			svc.Name, count, describedName(name), advice)

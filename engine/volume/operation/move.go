@@ -166,7 +166,21 @@ func checkSource(v state.View, g group, asked *api.Volume) error {
 		return fmt.Errorf("the global service %s uses %q on node %q, and stays there",
 			u.svc.Id, u.volumes[0], source.Name)
 	}
-	return checkReadable(v, g, source)
+	return firstError(checkNoWrittenFiles(v, g), checkReadable(v, g, source))
+}
+
+// checkNoWrittenFiles returns an error if a task has changed a mounted file, which can't leave its node.
+func checkNoWrittenFiles(v state.View, g group) error {
+	for _, slot := range g.slots() {
+		next := v.Version(v.Slot(slot).GetServiceId(), v.Slot(slot).GetVersion()).GetTask()
+		for _, t := range v.TasksIn(slot) {
+			if files := v.WrittenFilesKept(t, next); len(files) > 0 {
+				return fmt.Errorf("%s has changed %s, which would stay behind: fetch it with `orch cp`, and first "+
+					"deploy it as your own file", slot, files[0])
+			}
+		}
+	}
+	return nil
 }
 
 // checkReadable returns an error if the runtime that has a group's data doesn't respond, so that it can't be copied.
