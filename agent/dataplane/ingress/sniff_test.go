@@ -236,6 +236,7 @@ func TestAnIdleConnectionOutlastsItsDrainedTask(t *testing.T) {
 			p.Publish([]*api.Route{next})
 			draining := map[string]bool{reach(old).TaskId: true}
 			require.Empty(t, p.AwaitRequests(draining))
+			require.Empty(t, p.AwaitRequests(nil), "it has drained, and is stopping")
 			require.NoError(t, task.Close())
 			require.Eventually(t, func() bool { return len(p.InFlight(draining)) == 0 }, time.Minute, time.Millisecond)
 			send()

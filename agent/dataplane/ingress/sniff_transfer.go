@@ -140,9 +140,10 @@ func (s *sniffer) awaitTransfer(draining map[string]bool, counts map[string]uint
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := &s.transfer
+	if !draining[t.task] {
+		return // a task that has drained still has to close its connections, so they stay marked
+	}
 	switch {
-	case !draining[t.task]:
-		t.drain = notDraining
 	case t.drain == notDraining && t.stage == transferEnded:
 		t.drain = leavesDrain
 	case t.drain != leavesDrain:

@@ -89,7 +89,19 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 		return fmt.Errorf("%w\nService %s gets a volume for each VOLUME of its image. If that data may be lost, %s",
 			err, changed.Name, spec.ImageVolumesOptOut(changed))
 	}
+	d.Volumes = slices.DeleteFunc(d.Volumes, func(planned *api.PlannedVolume) bool {
+		return planned.InTrash && isFilledFromContainers(old, stack, planned.Name) // so it doesn't start empty
+	})
 	return nil
+}
+
+// isFilledFromContainers reports whether a volume is one of the first that a running service gets for its VOLUMEs.
+func isFilledFromContainers(old, next *api.StackSpec, volume string) bool {
+	return slices.ContainsFunc(next.Services, func(svc *api.ServiceSpec) bool {
+		running := taskOf(old, svc.Name)
+		isIt := func(m *api.Mount) bool { return m.FromImage && m.Source == volume }
+		return running != nil && len(spec.ImageVolumePaths(running)) == 0 && slices.ContainsFunc(svc.Task.Mounts, isIt)
+	})
 }
 
 // pathsToKeep returns the paths at which a service gets volumes for VOLUMEs. oldTask is its running task, or nil.
@@ -178,11 +190,15 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 
 // noteImageVolumes tells an operator what the volumes for VOLUMEs cost, when a service gets its first ones.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
-	if len(spec.ImageVolumePaths(oldTask)) == 0 {
-		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on their nodes, and stop before they are "+
-			"replaced. If that data may be lost, %s.",
-			svc.Name, prose.List(spec.ImageVolumePaths(svc.Task)), spec.ImageVolumesOptOut(svc))
+	if len(spec.ImageVolumePaths(oldTask)) > 0 {
+		return
 	}
+	paths := prose.List(spec.ImageVolumePaths(svc.Task))
+	if oldTask != nil {
+		paths += ", starting with a copy of what its tasks have there now"
+	}
+	d.warnf("note: %s keeps its image's data in %s, so its tasks stay on their nodes, and stop before they are "+
+		"replaced. If that data may be lost, %s.", svc.Name, paths, spec.ImageVolumesOptOut(svc))
 }
 
 // stopFirst returns a copy of a policy with the order stop-first, or nil for nil.

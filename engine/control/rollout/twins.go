@@ -70,6 +70,9 @@ func (s *step) whyResourcesForbidSurge() string {
 			advice = "set shared = True on the volume or bind if several tasks may write to it at once, mount it " +
 				"with read_only = True, or " + useOtherStrategy
 		}
+		if len(spec.ImageVolumePaths(task)) > 0 {
+			advice = spec.ImageVolumesOptOut(s.rollout.To) + " if its image's data may be lost, or " + useOtherStrategy
+		}
 		return fmt.Sprintf("no task may run beside another, since %s: %s", spec.Shown(exclusive), advice)
 	}
 	// This includes a global service, whose second slot on a node uses the data of the first, as a twin does.

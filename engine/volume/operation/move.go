@@ -175,8 +175,8 @@ func checkNoWrittenFiles(v state.View, g group) error {
 		next := v.Version(v.Slot(slot).GetServiceId(), v.Slot(slot).GetVersion()).GetTask()
 		for _, t := range v.TasksIn(slot) {
 			if files := v.WrittenFilesKept(t, next); len(files) > 0 {
-				return fmt.Errorf("%s has changed %s, which would stay behind: fetch it with `orch cp`, and first "+
-					"deploy it as your own file", slot, files[0])
+				return fmt.Errorf("%s has changed %s, which would stay behind: while its node is active, fetch it "+
+					"with `orch cp %[1]s:%[2]s FILE`, and deploy that file with --accept empty-data", slot, files[0])
 			}
 		}
 	}

@@ -17,7 +17,14 @@ def _init(file, content):
 
 def _db(image, how, **settings):
     data = volume("data", backup = backup("disk", **how))
-    return service("db", image = image, mounts = [mount(data, path)], update = rollout(monitor = "0s"), **settings)
+    return service(
+        "db",
+        image = image,
+        mounts = [mount(data, path)],
+        keep_image_volumes = False,
+        update = rollout(monitor = "0s"),
+        **settings
+    )
 
 def _v18():
     values = {"USER": "admin", "PASSWORD": password, "DB": "shop", "INITDB_ARGS": "--auth=scram-sha-256"}
