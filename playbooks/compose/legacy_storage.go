@@ -11,9 +11,9 @@ import (
 	"orch/engine/spec"
 )
 
-// keepImageVolumes leaves a released service to the engine's default, which only replaces tasks that have a VOLUME.
+// keepImageVolumes makes no note for a service that has to wait, because its status warns of such data.
 func (l *legacy) keepImageVolumes(s *service) {
-	if !l.isReleased(s) || s.keys[keepKey] == false {
+	if !l.isReleased(s) {
 		l.importer.keepImageVolumes(s)
 	}
 }

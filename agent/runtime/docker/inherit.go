@@ -34,7 +34,12 @@ func (r *Runtime) inheritedVolumes(ctx context.Context, t *task.Task) (map[strin
 	if c.State.Running {
 		return nil, task.Blocked("waiting until task " + t.InheritsFrom + " has stopped, whose data it gets")
 	}
-	return volumesAt(c, t.InheritedFolders), nil
+	// Files that only come from the earlier image would hide those of the task's own.
+	isUnwritten := func(folder string) bool {
+		unwritten, err := r.IsUnwritten(ctx, &api.WrittenQuery{Task: t.InheritsFrom, Path: folder})
+		return err == nil && unwritten
+	}
+	return volumesAt(c, slices.DeleteFunc(slices.Clone(t.InheritedFolders), isUnwritten)), nil
 }
 
 // volumesAt returns the names of the volumes that a container has at some folders, by folder.

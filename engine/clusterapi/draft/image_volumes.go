@@ -52,6 +52,9 @@ func (d *Draft) keepsByDefault(v state.View, svc *api.ServiceSpec) bool {
 	if svc.Mode == api.ModeJob || svc.DiscardsImageVolumes || svc.Task.GetRuntime() != api.RuntimeDocker {
 		return false
 	}
+	if spec.HasYAMLOrigin(svc) {
+		return false // the translation of a Compose file decides that itself
+	}
 	// A stack that was last deployed by an earlier version hasn't recorded whether its services say no.
 	hasNewDefaults := d.isFromPlaybook() || v.Stack(d.Release.Stack).GetSelfHealing()
 	return hasNewDefaults && v.Cluster().GetVersion() >= keepsImageVolumesByDefault

@@ -20,8 +20,8 @@ func (s *summary) unkeptDataWarning() string {
 	for _, t := range s.view.TasksOf(s.svc.Id) {
 		lost := slices.DeleteFunc(slices.Clone(t.Status.GetImageVolumes()), api.IsScratchPath)
 		if len(lost) > 0 && t.Version == s.svc.Version && state.Live(t) {
-			return fmt.Sprintf("its image's data in %s is deleted with each task until you deploy the stack again",
-				strings.Join(lost, " and "))
+			return fmt.Sprintf("its image's data in %s is deleted with each task, until a deployment that changes the "+
+				"service copies it into a volume", strings.Join(lost, " and "))
 		}
 	}
 	return ""

@@ -29,7 +29,8 @@ func TestUnkeptData(t *testing.T) {
 	if _, err := w.Propose(&api.Command{Kind: &api.Command_Reports{Reports: reports}}); err != nil {
 		t.Fatal(err)
 	}
-	const want = "its image's data in /cache and /data is deleted with each task until you deploy the stack again"
+	const want = "its image's data in /cache and /data is deleted with each task, until a deployment that changes " +
+		"the service copies it into a volume"
 	if s := status.Stack(w.State.View(), "app", w.Now).Services[0]; s.Warning != want || !s.Converged {
 		t.Errorf("%q, converged %t; want %q", s.Warning, s.Converged, want)
 	}
