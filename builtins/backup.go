@@ -106,7 +106,6 @@ var backupFunc = &Func{
 			b.Consistency = api.ConsistencyDump
 			b.Dump = commands.Dump
 			b.Restore = commands.Restore
-			b.Automatic = b.Target == "" // so postgres() chooses the kind of its default backup
 		}
 		if c.has("max_pause") && (b.Consistency == api.ConsistencyLive || b.Consistency == api.ConsistencyDump) {
 			c.errorf("max_pause", "max_pause doesn't apply, as nothing is paused: leave it out")

@@ -5,6 +5,8 @@ import (
 	_ "embed"
 	"fmt"
 	"slices"
+
+	"orch/engine/spec"
 )
 
 var (
@@ -27,7 +29,8 @@ type presetOptions struct {
 }
 
 // currentPreset returns a command in which the scripts of postgres_dump() from @orch//database.star are replaced with
-// their current versions, which are embedded above. It recognizes them by their digests, and leaves other words alone.
+// their current versions, which are embedded above. It recognizes them by their digests or, in a default backup, by
+// their names, and leaves other words alone.
 //
 // The scripts can't be corrected in the library, because they are stored in releases and backups. A correction there
 // would change the plan of every playbook that uses them, and wouldn't reach a cluster that is restored from an older
@@ -35,10 +38,10 @@ type presetOptions struct {
 func currentPreset(command []string, options presetOptions) []string {
 	command = slices.Clone(command)
 	for i, word := range command {
-		switch fmt.Sprintf("%x", sha256.Sum256([]byte(word))) {
-		case declaredDumpDigest:
+		switch digest := fmt.Sprintf("%x", sha256.Sum256([]byte(word))); {
+		case digest == declaredDumpDigest, word == spec.PostgresDumpScript:
 			command[i] = postgresClient + postgresDump
-		case declaredLoadDigest:
+		case digest == declaredLoadDigest, word == spec.PostgresLoadScript:
 			command[i] = fmt.Sprintf("KEEP_PASSWORDS=%t\n", options.keepPasswords) + postgresClient + postgresLoad
 		}
 	}

@@ -25,16 +25,18 @@ func MayGetDefaultBackup(stack *api.StackSpec, v *api.VolumeSpec) bool {
 	if isPreview := stack.Ttl != nil; isPreview || v.NoBackup {
 		return false
 	}
-	if v.Replica && !hasFirstReplica(stack, v) {
+	if v.Replica && !isFirstReplicaWorthKeeping(stack, v) {
 		return false
 	}
 	return whyNotCopyable(v) == ""
 }
 
-// hasFirstReplica reports whether a replica volume has a copy for slot 1, which is the one that is backed up.
-func hasFirstReplica(stack *api.StackSpec, v *api.VolumeSpec) bool {
+// isFirstReplicaWorthKeeping reports whether a replica volume has a copy for slot 1, which is the one that is backed
+// up, and that has data of its own.
+func isFirstReplicaWorthKeeping(stack *api.StackSpec, v *api.VolumeSpec) bool {
 	svc := Find(stack.Services, BackupService(stack, &api.VolumeSpec{Name: v.Name, Backup: &api.BackupSpec{}}))
-	return svc.GetMode() == api.ModeReplicated && strings.Contains(v.Name, api.TaskPlaceholder("slot"))
+	hasSlots := svc.GetMode() == api.ModeReplicated && strings.Contains(v.Name, api.TaskPlaceholder("slot"))
+	return hasSlots && !isPostgresEtcd(svc)
 }
 
 // DefaultSnapshots returns the volumes that are copied before a service gets a new image: those that it writes to, and
@@ -78,6 +80,9 @@ func DefaultBackup(stack *api.StackSpec, v *api.VolumeSpec, target string) *api.
 	b.Service = BackupService(stack, &api.VolumeSpec{Name: v.Name, Backup: b})
 	if b.Service == "" {
 		return nil
+	}
+	if v.Replica && isPostgresMember(Find(stack.Services, b.Service)) {
+		dumpFromPrimary(b)
 	}
 	return b
 }
@@ -169,7 +174,7 @@ func (v *validator) checkBackups() {
 
 // checkBackup reports what is wrong with a backup by itself.
 func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
-	if !IsName(b.Target) && !b.Automatic { // the engine chooses the target of a default backup
+	if !IsName(b.Target) {
 		problem("%q is not the name of a target, such as \"offsite\"; an admin adds one with "+
 			"`orch backup target add NAME URL`", b.Target)
 	}

@@ -147,8 +147,6 @@ def postgres(
         data = volume(name + "-data-1", backup = dumps, replica = False)
     else:
         dumps = backup and _dumps(backup, name, image, database, owned, host = host)
-        if backup == None:
-            dumps = _backup("", consistency = _dump_from(host))  # the engine fills in its target, if it has one
         data = volume(name + "-data-" + task.slot, backup = dumps, replica = True)
 
     # These are arguments of service(). The servers, etcd and the archive all get the common ones.
@@ -223,7 +221,7 @@ def _three(name, common, server, settings, publish, folder, secret_name):
         entrypoint = ["python3", "-B", _SCRIPTS + "/start_etcd.py"],
         env = env | {"ORCH_PG_ETCD_DATA": folder + "/etcd"},
         networks = [etcd_network],
-        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True, backup = False), folder)],
+        mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True), folder)],  # at the image's VOLUME
         health = health.http("/health", port = 2379, interval = "2s", start_period = "2m"),
         **(common | one_per_node)
     )
@@ -256,18 +254,15 @@ def _three(name, common, server, settings, publish, folder, secret_name):
     )
     return [members, etcd]
 
-def _dump_from(host):
-    """Returns a dump. With a host, it comes from there, as the task may be a stale standby."""
-    return dump(postgres_dump(host = host).command, restore = postgres_dump().restore)
-
 def _dumps(given, name, image, database, owned, host):
-    """Returns a backup that takes dumps and verifies them."""
+    """Returns a backup that takes dumps. With a host, they come from there, as the task may be a stale standby."""
+    dumps = postgres_dump()
     query = database_query(owned)
     return _backup(
         given.target,
         every = given.every,
         keep = given.keep,
-        consistency = _dump_from(host),
+        consistency = dump(postgres_dump(host = host).command, restore = dumps.restore),
         before = given.before,
         after = given.after,
         timeout = given.timeout,

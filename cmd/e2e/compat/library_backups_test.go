@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func TestThreeInstancesOfPostgresGetDumpsByDefault(t *testing.T) {
@@ -19,5 +20,12 @@ func TestThreeInstancesOfPostgresGetDumpsByDefault(t *testing.T) {
 	v := c.world.State.View()
 	require.NotEmpty(t, v.BackupsOf("shop/db-data-1"))
 	require.Empty(t, v.BackupsOf("shop/db-etcd-1"))
-	require.Equal(t, api.ConsistencyDump, d.Release.Spec.Volumes[0].Backup.Consistency)
+
+	// But for the scripts, which the engine fills in, it has the commands of a declared backup.
+	const call = `postgres("db", 17, instances = 3, backup = backup("offsite"))`
+	declared := evaluateDatabase(t, call).Spec.Volumes[0].Backup
+	got := d.Release.Spec.Volumes[0].Backup
+	declared.Dump[2], declared.Restore[2] = spec.PostgresDumpScript, spec.PostgresLoadScript
+	require.Equal(t, declared.Dump, got.Dump)
+	require.Equal(t, declared.Restore, got.Restore)
 }

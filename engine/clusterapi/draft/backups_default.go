@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -22,22 +21,15 @@ func (d *Draft) settleDefaultBackups(v state.View) {
 	target := defaultBackupTarget(v, stack)
 	running := Running(v, stack.Name)
 	for i, vol := range stack.Volumes {
-		inForce := spec.DeclaredVolume(running, vol.Name).GetBackup()
-		wouldEnd := d.isRollback && inForce != nil
+		wouldEnd := d.isRollback && spec.DeclaredVolume(running, vol.Name).GetBackup() != nil
 		isNew := vol.Backup == nil && (d.isFromPlaybook() || wouldEnd) && spec.MayGetDefaultBackup(stack, vol)
 		if !isNew && !vol.Backup.GetAutomatic() {
 			continue
 		}
 		vol = proto.CloneOf(vol)
-		earlier := cmp.Or(vol.Backup, inForce)
 		vol.Backup = nil
-		if target != "" && stack.Ttl == nil {
+		if target != "" {
 			vol.Backup = spec.DefaultBackup(stack, vol, target)
-		}
-		// The members of postgres() take dumps, as freezing the primary would cause a failover.
-		if vol.Backup != nil && vol.Replica && earlier.GetConsistency() == api.ConsistencyDump {
-			vol.Backup.Consistency = api.ConsistencyDump
-			vol.Backup.Dump, vol.Backup.Restore = earlier.Dump, earlier.Restore
 		}
 		stack.Volumes[i] = vol
 	}
