@@ -20,6 +20,8 @@ func TestAnUnavailableRegistryIsARisk(t *testing.T) {
 	d.tags["web:1"] = &api.ImageDigest{Problem: "the registry refuses connections"}
 	require.ErrorContains(t, deploy(), "--accept old-image")
 	require.NoError(t, deploy(api.RiskOldImage))
+	clear(d.tags)
+	require.ErrorContains(t, deploy(), "--accept old-image", "a node that doesn't answer says nothing about the tag")
 	d.tags["web:1"] = &api.ImageDigest{Problem: "404", Absent: true}
 	require.NoError(t, deploy(), "a tag that was deleted hasn't moved")
 }

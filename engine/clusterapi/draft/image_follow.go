@@ -70,18 +70,20 @@ func (b *Builder) currentImages(ctx context.Context, v state.View, d *Draft, use
 			cost = freeOnly // the answer deploys nothing
 		}
 		answers := b.askForDigest(ctx, use, nodes, cost)
-		if cost == mayCostPull && isRegistryUnavailable(answers) {
+		if cost == mayCostPull && hasLookupFailed(answers) {
 			use.whyUnchecked = describeProblems(answers)
 		}
 		return d.decideTag(v, use, holder, answers)
 	})
 }
 
-// isRegistryUnavailable reports whether nodes have asked the registry about a tag, and have learned nothing.
-func isRegistryUnavailable(answers []imageAnswer) bool {
+// hasLookupFailed reports whether nodes were asked about a tag, but they or the registry gave no answer.
+func hasLookupFailed(answers []imageAnswer) bool {
+	if len(answers) == 0 || wasNotAsked(answers) {
+		return false
+	}
 	knowsTag := func(a imageAnswer) bool { return a.isLocal() || a.isFromRegistry() || a.image.GetAbsent() }
-	hasTried := func(a imageAnswer) bool { return a.image.GetProblem() != "" }
-	return slices.ContainsFunc(answers, hasTried) && !slices.ContainsFunc(answers, knowsTag)
+	return !slices.ContainsFunc(answers, knowsTag)
 }
 
 // oldImageRisks returns a risk for each tag that the draft would follow, but couldn't look up.
