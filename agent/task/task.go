@@ -48,7 +48,8 @@ type Task struct {
 
 // HasFilesOfSlot reports whether a task has writable configs, whose changes the next task of its slot gets.
 func (t *Task) HasFilesOfSlot() bool {
-	if t.Slot == "" || t.Job || t.Console || IsScratch(t.ID) {
+	isTemporary := t.Job || t.Console || IsScratch(t.ID)
+	if t.Slot == "" || isTemporary {
 		return false
 	}
 	isSidecar := MainID(t.ID) != t.ID // it may have another user, so it has its own copies

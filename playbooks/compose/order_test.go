@@ -57,7 +57,7 @@ func TestAWriterStopsFirstWhateverItsFileSays(t *testing.T) {
 		})
 	}
 
-	// The order is no part of a version, so correcting it restarts no task.
+	// The order isn't part of a task's version, so correcting it restarts no task.
 	with := deploy(t, "volumes: [data:/d]"+order, "", compose.Target{})
 	without := deploy(t, "volumes: [data:/d]", "", compose.Target{})
 	assert.Equal(t, spec.Version(without.Task), spec.Version(with.Task))

@@ -179,7 +179,7 @@ func TestCertificatesInSecrets(t *testing.T) {
 	}
 }
 
-// Each route gets the draining tasks, including those of other nodes.
+// Each route gets the draining tasks, even if they run on other nodes.
 func TestDrainingTargetsForAssets(t *testing.T) {
 	for assets, want := range map[string]string{"": "2 on , 3 on other, ", "/assets": "2 on , 3 on other, "} {
 		var tab table

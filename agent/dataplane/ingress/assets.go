@@ -203,7 +203,7 @@ func (b *backend) setAssetTargets(r *api.Route) {
 	}
 }
 
-// targetsWithClients returns the targets of a route that get clients, and those of an earlier result that still run.
+// targetsWithClients returns the targets of a route that get clients now, or got them earlier and still run.
 // Any path may be searched for, so a version that has had no clients must not give its pages away. isSwitched says that
 // a single version gets them now.
 func targetsWithClients(r *api.Route, earlier []*api.Target) (all []*api.Target, isSwitched bool) {

@@ -84,7 +84,8 @@ func (p *tappedPair) end(sender pump.Peer, err error) (isDiverted bool) {
 	if p.tap == nil || p.isDiverted {
 		return p.isDiverted
 	}
-	p.isDiverted = sender == pump.FromServer && err == nil && !p.hasEnded && p.tap.Diverts(nil)
+	hasServerClosedFirst := sender == pump.FromServer && err == nil && !p.hasEnded
+	p.isDiverted = hasServerClosedFirst && p.tap.Diverts(nil)
 	p.hasEnded = true
 	if err == nil && !p.isDiverted {
 		p.tap.End(sender)

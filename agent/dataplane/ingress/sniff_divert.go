@@ -20,7 +20,8 @@ func (s *sniffer) Diverts(data []byte) bool {
 // canMove reports whether the connection's task is draining, and is known to owe the client nothing; s.mu is held.
 func (s *sniffer) canMove() bool {
 	t := &s.transfer
-	return t.drain == leavesDrain && t.stage == transferEnded && s.stage == awaitsRequest && !t.mustStay
+	isBetweenRequests := t.stage == transferEnded && s.stage == awaitsRequest
+	return t.drain == leavesDrain && isBetweenRequests && !t.mustStay
 }
 
 // Divert implements pump.Tap.

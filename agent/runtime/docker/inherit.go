@@ -34,7 +34,7 @@ func (r *Runtime) inheritedVolumes(ctx context.Context, t *task.Task) (map[strin
 	if c.State.Running {
 		return nil, task.Blocked("waiting until task " + t.InheritsFrom + " has stopped, whose data it gets")
 	}
-	// Files that only come from the earlier image would hide those of the task's own.
+	// Files that only come from the earlier image would hide the new image's files.
 	isUnwritten := func(folder string) bool {
 		unwritten, err := r.IsUnwritten(ctx, &api.WrittenQuery{Task: t.InheritsFrom, Path: folder})
 		return err == nil && unwritten
@@ -113,7 +113,7 @@ func (r *Runtime) inheritIntoContainer(ctx context.Context, t *task.Task, id str
 	return nil
 }
 
-// copyVolume copies the files of a Docker volume into another, with their owners and those of the root folder.
+// copyVolume copies the files of a Docker volume into another. Files and the root folder keep their owners.
 func (r *Runtime) copyVolume(ctx context.Context, t *task.Task, from, to string) error {
 	err := r.withVolume(ctx, t, from, func(source string) error {
 		archive, _, err := r.docker().CopyFromContainer(ctx, source, "/"+filesTarget)

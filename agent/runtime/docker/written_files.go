@@ -14,7 +14,7 @@ func (r *Runtime) slotFiles(slot string) taskfiles.Slot {
 	return r.files.Slot(slot, filepath.Join(r.cfg.DataDir, "written-files"))
 }
 
-// keepsWrittenFiles reports whether a task's writable configs are those of its slot.
+// keepsWrittenFiles reports whether the node keeps a task's writable configs for the next task of its slot.
 func keepsWrittenFiles(t *task.Task) bool { return t.HasFilesOfSlot() && os.Geteuid() == 0 }
 
 // shareWrittenFiles gives a task that is yet to start the writable configs of its slot.

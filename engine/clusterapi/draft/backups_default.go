@@ -22,7 +22,8 @@ func (d *Draft) settleDefaultBackups(v state.View) {
 	running := Running(v, stack.Name)
 	for i, vol := range stack.Volumes {
 		wouldEnd := d.isRollback && spec.DeclaredVolume(running, vol.Name).GetBackup() != nil
-		isNew := vol.Backup == nil && (d.isFromPlaybook() || wouldEnd) && spec.MayGetDefaultBackup(stack, vol)
+		appliesDefaults := d.isFromPlaybook() || wouldEnd
+		isNew := appliesDefaults && vol.Backup == nil && spec.MayGetDefaultBackup(stack, vol)
 		if !isNew && !vol.Backup.GetAutomatic() {
 			continue
 		}

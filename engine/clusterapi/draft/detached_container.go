@@ -31,7 +31,8 @@ func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.Detac
 		for t := range c.view.EachTaskOf(spec.ServiceID(c.next.Name, svc.Name)) {
 			hasData := slices.Contains(t.Status.GetImageVolumes(), path.Clean(m.Target))
 			mayBeOfSidecar := !hasData && m.FromImage && len(old.Task.GetSidecars()) > 0 // no status lists those
-			if state.Live(t) && (mayBeOfSidecar || (hasData && !c.isInherited(m, t))) {
+			wouldHideData := hasData && !c.isInherited(m, t)
+			if state.Live(t) && (wouldHideData || mayBeOfSidecar) {
 				all = append(all, c.describeCovered(svc, m, t))
 				break
 			}
@@ -53,7 +54,8 @@ func (c *mountCheck) copyWithData(m *api.Mount, t *api.Task) *api.Volume {
 	for _, row := range c.view.Copies(api.VolumeID(c.next.Name, spec.Data{Name: m.Source}.NameInSlot(key))) {
 		isOwn := row.NodeId == t.NodeId || slices.Contains(row.Slots, t.SlotId)
 		isEmpty := row.Empty && !row.Written
-		if isOwn && row.Exists && !row.InTrash() && !isEmpty {
+		isPresent := row.Exists && !row.InTrash()
+		if isOwn && isPresent && !isEmpty {
 			return row
 		}
 	}

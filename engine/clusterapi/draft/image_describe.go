@@ -47,9 +47,10 @@ func (b *Builder) findImagePaths(
 	for i, use := range pulled {
 		byImage[use.image] = append(byImage[use.image], answers[i]...)
 		wasAsked := len(answers[i]) > 0 // not if no suitable node is up, or the caller may not contact the registry
-		// Only then does an agent refuse a task with a VOLUME that its release has missed.
-		isKept := taskOf(d.Release.Spec, serviceOf(use.programs[0])).KeepImageVolumes
-		if wasAsked && isKept && needsRegistry[use] && !pathsIn(answers[i]).isComplete {
+		areVolumesUnknown := wasAsked && needsRegistry[use] && !pathsIn(answers[i]).isComplete
+		// An agent refuses a task with a VOLUME that its release has missed, but only if the task keeps such volumes.
+		keepsVolumes := taskOf(d.Release.Spec, serviceOf(use.programs[0])).KeepImageVolumes
+		if areVolumesUnknown && keepsVolumes {
 			d.warnf("warning: cannot find out which VOLUMEs image %s has (%s). "+
 				"If it has a new one, %s won't start until you deploy again.",
 				spec.WithoutDigest(use.image), describeProblems(answers[i]), use.programs[0].Name)

@@ -55,7 +55,8 @@ func canCopy(rows []*api.Volume) bool {
 // liveCopies returns the copies of some volumes that tasks use.
 func liveCopies(v state.View, stack string, names []string) []*api.Volume {
 	return filter(v.VolumesOf(stack), func(row *api.Volume) bool {
-		return row.Exists && !row.InTrash() && len(row.Slots) > 0 && state.IsNamed(row, names)
+		isInUse := row.Exists && !row.InTrash() && len(row.Slots) > 0
+		return isInUse && state.IsNamed(row, names)
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // Under `docker compose`, the replicas of a service see the same files in a volume. So they get copies = "one" unless
-// their file chooses, and so do the tasks of a job. That choice is no part of a task, so it replaces none.
+// their file chooses, and so do the tasks of a job. That choice isn't stored in a task, so it restarts none.
 
 // recordsCopies is the command set since which a spec can choose the copies of its data.
 const recordsCopies = 12
@@ -55,7 +55,10 @@ func (c *dataCheck) settleDefaultCopies() {
 // declares one replica, because that may be a database.
 func (c *dataCheck) mayGetOneCopy(slot place.Member) bool {
 	svc := slot.Service
-	return defaultsToOneCopy(svc) && (svc.Mode == api.ModeJob || c.draft.isRollback || c.hasDeclaredReplicas(svc))
+	if !defaultsToOneCopy(svc) {
+		return false
+	}
+	return svc.Mode == api.ModeJob || c.draft.isRollback || c.hasDeclaredReplicas(svc)
 }
 
 // chooseOneCopy sets copies = "one" for the volume or the folder with a name.
