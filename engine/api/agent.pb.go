@@ -2482,6 +2482,7 @@ type Ask struct {
 	//	*Ask_Tag
 	//	*Ask_History
 	//	*Ask_Visit
+	//	*Ask_Clients
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2729,6 +2730,15 @@ func (x *Ask) GetVisit() *VisitQuery {
 	return nil
 }
 
+func (x *Ask) GetClients() *ClientsQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Clients); ok {
+			return x.Clients
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2821,6 +2831,10 @@ type Ask_Visit struct {
 	Visit *VisitQuery `protobuf:"bytes,23,opt,name=visit,proto3,oneof"`
 }
 
+type Ask_Clients struct {
+	Clients *ClientsQuery `protobuf:"bytes,24,opt,name=clients,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2864,6 +2878,8 @@ func (*Ask_Tag) isAsk_What() {}
 func (*Ask_History) isAsk_What() {}
 
 func (*Ask_Visit) isAsk_What() {}
+
+func (*Ask_Clients) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -2910,6 +2926,51 @@ func (x *PortsQuery) GetTask() string {
 	return ""
 }
 
+// ClientsQuery asks whether a task listens on its network, and has accepted a connection since its start.
+type ClientsQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientsQuery) Reset() {
+	*x = ClientsQuery{}
+	mi := &file_engine_api_agent_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientsQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientsQuery) ProtoMessage() {}
+
+func (x *ClientsQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientsQuery.ProtoReflect.Descriptor instead.
+func (*ClientsQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ClientsQuery) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
 // VisitQuery has a node send one GET request to one of its tasks.
 type VisitQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2926,7 +2987,7 @@ type VisitQuery struct {
 
 func (x *VisitQuery) Reset() {
 	*x = VisitQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +2999,7 @@ func (x *VisitQuery) String() string {
 func (*VisitQuery) ProtoMessage() {}
 
 func (x *VisitQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +3012,7 @@ func (x *VisitQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VisitQuery.ProtoReflect.Descriptor instead.
 func (*VisitQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VisitQuery) GetTask() string {
@@ -3016,7 +3077,7 @@ type VisitResult struct {
 
 func (x *VisitResult) Reset() {
 	*x = VisitResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3089,7 @@ func (x *VisitResult) String() string {
 func (*VisitResult) ProtoMessage() {}
 
 func (x *VisitResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3102,7 @@ func (x *VisitResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VisitResult.ProtoReflect.Descriptor instead.
 func (*VisitResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VisitResult) GetStatus() uint32 {
@@ -3078,7 +3139,7 @@ type WrittenQuery struct {
 
 func (x *WrittenQuery) Reset() {
 	*x = WrittenQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3151,7 @@ func (x *WrittenQuery) String() string {
 func (*WrittenQuery) ProtoMessage() {}
 
 func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3164,7 @@ func (x *WrittenQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenQuery.ProtoReflect.Descriptor instead.
 func (*WrittenQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WrittenQuery) GetTask() string {
@@ -3138,7 +3199,7 @@ type CleanupQuery struct {
 
 func (x *CleanupQuery) Reset() {
 	*x = CleanupQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3150,7 +3211,7 @@ func (x *CleanupQuery) String() string {
 func (*CleanupQuery) ProtoMessage() {}
 
 func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3224,7 @@ func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanupQuery.ProtoReflect.Descriptor instead.
 func (*CleanupQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CleanupQuery) GetKeptTasks() []string {
@@ -3184,7 +3245,7 @@ type NodeCleanup struct {
 
 func (x *NodeCleanup) Reset() {
 	*x = NodeCleanup{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3196,7 +3257,7 @@ func (x *NodeCleanup) String() string {
 func (*NodeCleanup) ProtoMessage() {}
 
 func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3209,7 +3270,7 @@ func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCleanup.ProtoReflect.Descriptor instead.
 func (*NodeCleanup) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeCleanup) GetTasks() []string {
@@ -3237,7 +3298,7 @@ type FolderQuery struct {
 
 func (x *FolderQuery) Reset() {
 	*x = FolderQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3310,7 @@ func (x *FolderQuery) String() string {
 func (*FolderQuery) ProtoMessage() {}
 
 func (x *FolderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3323,7 @@ func (x *FolderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderQuery.ProtoReflect.Descriptor instead.
 func (*FolderQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FolderQuery) GetRow() *Volume {
@@ -3294,7 +3355,7 @@ type FolderPreview struct {
 
 func (x *FolderPreview) Reset() {
 	*x = FolderPreview{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3367,7 @@ func (x *FolderPreview) String() string {
 func (*FolderPreview) ProtoMessage() {}
 
 func (x *FolderPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3380,7 @@ func (x *FolderPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPreview.ProtoReflect.Descriptor instead.
 func (*FolderPreview) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FolderPreview) GetHeld() []*StaleFiles {
@@ -3388,13 +3449,14 @@ type Answer struct {
 	Tag           *TagAnswer             `protobuf:"bytes,20,opt,name=tag,proto3" json:"tag,omitempty"`
 	History       *NodeHistory           `protobuf:"bytes,21,opt,name=history,proto3" json:"history,omitempty"`
 	Visit         *VisitResult           `protobuf:"bytes,22,opt,name=visit,proto3" json:"visit,omitempty"`
+	HasClients    bool                   `protobuf:"varint,23,opt,name=has_clients,json=hasClients,proto3" json:"has_clients,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3468,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3481,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Answer) GetId() string {
@@ -3576,6 +3638,13 @@ func (x *Answer) GetVisit() *VisitResult {
 	return nil
 }
 
+func (x *Answer) GetHasClients() bool {
+	if x != nil {
+		return x.HasClients
+	}
+	return false
+}
+
 // AddressQuery returns the address at which processes of the node's host reach a port of a service,
 // once that takes connections.
 type AddressQuery struct {
@@ -3588,7 +3657,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +3669,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +3682,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -3644,7 +3713,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3656,7 +3725,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3669,7 +3738,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -3725,7 +3794,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3737,7 +3806,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3750,7 +3819,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *HostVolume) GetId() string {
@@ -3849,7 +3918,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +3930,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +3943,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -3905,7 +3974,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3917,7 +3986,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3930,7 +3999,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -3972,7 +4041,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3984,7 +4053,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3997,7 +4066,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -4032,7 +4101,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4044,7 +4113,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4057,7 +4126,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -4137,7 +4206,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4218,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4231,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -4233,7 +4302,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4314,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4327,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -4345,7 +4414,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4426,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4439,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -4431,7 +4500,7 @@ type TrafficCount struct {
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4443,7 +4512,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4456,7 +4525,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -4529,7 +4598,7 @@ type TaskTraffic struct {
 
 func (x *TaskTraffic) Reset() {
 	*x = TaskTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4541,7 +4610,7 @@ func (x *TaskTraffic) String() string {
 func (*TaskTraffic) ProtoMessage() {}
 
 func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4554,7 +4623,7 @@ func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskTraffic.ProtoReflect.Descriptor instead.
 func (*TaskTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TaskTraffic) GetService() string {
@@ -4609,7 +4678,7 @@ type TrafficSecond struct {
 
 func (x *TrafficSecond) Reset() {
 	*x = TrafficSecond{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4621,7 +4690,7 @@ func (x *TrafficSecond) String() string {
 func (*TrafficSecond) ProtoMessage() {}
 
 func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4634,7 +4703,7 @@ func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficSecond.ProtoReflect.Descriptor instead.
 func (*TrafficSecond) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TrafficSecond) GetAgeMs() int64 {
@@ -4699,7 +4768,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4780,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4793,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -4761,7 +4830,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4773,7 +4842,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4786,7 +4855,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -4830,7 +4899,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4911,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4924,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -4898,7 +4967,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4910,7 +4979,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4923,7 +4992,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -4961,7 +5030,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4973,7 +5042,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4986,7 +5055,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -5050,7 +5119,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5131,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5144,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -5197,7 +5266,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5209,7 +5278,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5222,7 +5291,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -5309,7 +5378,7 @@ type TaskSpace struct {
 
 func (x *TaskSpace) Reset() {
 	*x = TaskSpace{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5321,7 +5390,7 @@ func (x *TaskSpace) String() string {
 func (*TaskSpace) ProtoMessage() {}
 
 func (x *TaskSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5334,7 +5403,7 @@ func (x *TaskSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpace.ProtoReflect.Descriptor instead.
 func (*TaskSpace) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TaskSpace) GetLayer() uint64 {
@@ -5369,7 +5438,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5381,7 +5450,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5394,7 +5463,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -5439,7 +5508,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5451,7 +5520,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5464,7 +5533,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -5571,7 +5640,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5652,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5665,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -5637,7 +5706,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5718,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5731,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -5692,7 +5761,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5704,7 +5773,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5717,7 +5786,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Finding) GetNode() string {
@@ -5789,7 +5858,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5801,7 +5870,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5814,7 +5883,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TaskFile) GetName() string {
@@ -5909,7 +5978,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5921,7 +5990,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5934,7 +6003,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -5979,7 +6048,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +6060,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +6073,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExecResult) GetId() string {
@@ -6054,7 +6123,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6135,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6148,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -6151,7 +6220,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6163,7 +6232,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6176,7 +6245,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -6219,7 +6288,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6231,7 +6300,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[62]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6244,7 +6313,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -6280,7 +6349,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6292,7 +6361,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[63]
+	mi := &file_engine_api_agent_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6305,7 +6374,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -6338,7 +6407,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[64]
+	mi := &file_engine_api_agent_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6350,7 +6419,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[64]
+	mi := &file_engine_api_agent_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6363,7 +6432,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{64}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -6387,7 +6456,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[65]
+	mi := &file_engine_api_agent_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6468,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[65]
+	mi := &file_engine_api_agent_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6481,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{65}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -6469,7 +6538,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[66]
+	mi := &file_engine_api_agent_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6481,7 +6550,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[66]
+	mi := &file_engine_api_agent_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6494,7 +6563,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{66}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -6533,7 +6602,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[67]
+	mi := &file_engine_api_agent_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6545,7 +6614,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[67]
+	mi := &file_engine_api_agent_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6558,7 +6627,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{67}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{68}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -6836,7 +6905,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
 	"\rRequestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xc6\t\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xff\t\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -6861,11 +6930,14 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x0eregistry_login\x18\x14 \x01(\v2\x1b.orch.v1.RegistryLoginQueryB\x04\x88\xb5\x18\x0eH\x00R\rregistryLogin\x12+\n" +
 	"\x03tag\x18\x15 \x01(\v2\x11.orch.v1.TagQueryB\x04\x88\xb5\x18\x0eH\x00R\x03tag\x127\n" +
 	"\ahistory\x18\x16 \x01(\v2\x15.orch.v1.HistoryQueryB\x04\x88\xb5\x18\x0eH\x00R\ahistory\x121\n" +
-	"\x05visit\x18\x17 \x01(\v2\x13.orch.v1.VisitQueryB\x04\x88\xb5\x18\x0fH\x00R\x05visitB\x06\n" +
+	"\x05visit\x18\x17 \x01(\v2\x13.orch.v1.VisitQueryB\x04\x88\xb5\x18\x0fH\x00R\x05visit\x127\n" +
+	"\aclients\x18\x18 \x01(\v2\x15.orch.v1.ClientsQueryB\x04\x88\xb5\x18\x0fH\x00R\aclientsB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
-	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"\xce\x02\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\"(\n" +
+	"\fClientsQuery\x12\x18\n" +
+	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0fR\x04task\"\xce\x02\n" +
 	"\n" +
 	"VisitQuery\x12\x18\n" +
 	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0fR\x04task\x12\x18\n" +
@@ -6901,7 +6973,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\x93\b\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xba\b\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6928,7 +7000,9 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x0eregistry_login\x18\x13 \x01(\v2\x1b.orch.v1.RegistryLoginCheckB\x04\x88\xb5\x18\x0eR\rregistryLogin\x12*\n" +
 	"\x03tag\x18\x14 \x01(\v2\x12.orch.v1.TagAnswerB\x04\x88\xb5\x18\x0eR\x03tag\x124\n" +
 	"\ahistory\x18\x15 \x01(\v2\x14.orch.v1.NodeHistoryB\x04\x88\xb5\x18\x0eR\ahistory\x120\n" +
-	"\x05visit\x18\x16 \x01(\v2\x14.orch.v1.VisitResultB\x04\x88\xb5\x18\x0fR\x05visit\"<\n" +
+	"\x05visit\x18\x16 \x01(\v2\x14.orch.v1.VisitResultB\x04\x88\xb5\x18\x0fR\x05visit\x12%\n" +
+	"\vhas_clients\x18\x17 \x01(\bB\x04\x88\xb5\x18\x0fR\n" +
+	"hasClients\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -7217,7 +7291,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -7242,275 +7316,277 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Followed)(nil),              // 20: orch.v1.Followed
 	(*Ask)(nil),                   // 21: orch.v1.Ask
 	(*PortsQuery)(nil),            // 22: orch.v1.PortsQuery
-	(*VisitQuery)(nil),            // 23: orch.v1.VisitQuery
-	(*VisitResult)(nil),           // 24: orch.v1.VisitResult
-	(*WrittenQuery)(nil),          // 25: orch.v1.WrittenQuery
-	(*CleanupQuery)(nil),          // 26: orch.v1.CleanupQuery
-	(*NodeCleanup)(nil),           // 27: orch.v1.NodeCleanup
-	(*FolderQuery)(nil),           // 28: orch.v1.FolderQuery
-	(*FolderPreview)(nil),         // 29: orch.v1.FolderPreview
-	(*Answer)(nil),                // 30: orch.v1.Answer
-	(*AddressQuery)(nil),          // 31: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 32: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 33: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 34: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 35: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 36: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 37: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 38: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 39: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 40: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 41: orch.v1.TrafficCount
-	(*TaskTraffic)(nil),           // 42: orch.v1.TaskTraffic
-	(*TrafficSecond)(nil),         // 43: orch.v1.TrafficSecond
-	(*UsageQuery)(nil),            // 44: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 45: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 46: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 47: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 48: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 49: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 50: orch.v1.TaskUsage
-	(*TaskSpace)(nil),             // 51: orch.v1.TaskSpace
-	(*NetworkUsage)(nil),          // 52: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 53: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 54: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 55: orch.v1.CheckQuery
-	(*Finding)(nil),               // 56: orch.v1.Finding
-	(*TaskFile)(nil),              // 57: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 58: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 59: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 60: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 61: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 62: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 63: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 64: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 65: orch.v1.LogBatch
-	(*LogLine)(nil),               // 66: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 67: orch.v1.PublishLogsResponse
-	nil,                           // 68: orch.v1.Assignment.LabelsEntry
-	nil,                           // 69: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 70: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 71: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 72: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 73: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 74: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 75: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 76: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 77: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 78: orch.v1.Followed.InFlightEntry
-	nil,                           // 79: orch.v1.Followed.RequestsEntry
-	nil,                           // 80: orch.v1.VisitQuery.HeadersEntry
-	(*ReportStatus)(nil),          // 81: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 82: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 83: orch.v1.BackupReport
-	(*Wake)(nil),                  // 84: orch.v1.Wake
-	(*TaskStatus)(nil),            // 85: orch.v1.TaskStatus
-	(*Membership)(nil),            // 86: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 87: google.protobuf.Duration
-	(TaskDesired)(0),              // 88: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 89: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 90: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 91: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 92: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 93: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 94: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 95: orch.v1.Tracing
-	(*Maintenance)(nil),           // 96: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 97: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 98: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 99: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 100: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 101: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 102: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 103: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 104: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 105: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 106: orch.v1.LoadQuery
-	(*RegistryLoginQuery)(nil),    // 107: orch.v1.RegistryLoginQuery
-	(*TagQuery)(nil),              // 108: orch.v1.TagQuery
-	(*HistoryQuery)(nil),          // 109: orch.v1.HistoryQuery
-	(*FileRef)(nil),               // 110: orch.v1.FileRef
-	(*Volume)(nil),                // 111: orch.v1.Volume
-	(*StaleFiles)(nil),            // 112: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 113: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 114: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 115: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 116: orch.v1.LoadReport
-	(*Symptom)(nil),               // 117: orch.v1.Symptom
-	(*RegistryLoginCheck)(nil),    // 118: orch.v1.RegistryLoginCheck
-	(*TagAnswer)(nil),             // 119: orch.v1.TagAnswer
-	(*NodeHistory)(nil),           // 120: orch.v1.NodeHistory
-	(*BackupRun)(nil),             // 121: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 122: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 123: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 124: orch.v1.HealthCheck
-	(*DiskPoint)(nil),             // 125: orch.v1.DiskPoint
+	(*ClientsQuery)(nil),          // 23: orch.v1.ClientsQuery
+	(*VisitQuery)(nil),            // 24: orch.v1.VisitQuery
+	(*VisitResult)(nil),           // 25: orch.v1.VisitResult
+	(*WrittenQuery)(nil),          // 26: orch.v1.WrittenQuery
+	(*CleanupQuery)(nil),          // 27: orch.v1.CleanupQuery
+	(*NodeCleanup)(nil),           // 28: orch.v1.NodeCleanup
+	(*FolderQuery)(nil),           // 29: orch.v1.FolderQuery
+	(*FolderPreview)(nil),         // 30: orch.v1.FolderPreview
+	(*Answer)(nil),                // 31: orch.v1.Answer
+	(*AddressQuery)(nil),          // 32: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 33: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 34: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 35: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 36: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 37: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 38: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 39: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 40: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 41: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 42: orch.v1.TrafficCount
+	(*TaskTraffic)(nil),           // 43: orch.v1.TaskTraffic
+	(*TrafficSecond)(nil),         // 44: orch.v1.TrafficSecond
+	(*UsageQuery)(nil),            // 45: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 46: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 47: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 48: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 49: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 50: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 51: orch.v1.TaskUsage
+	(*TaskSpace)(nil),             // 52: orch.v1.TaskSpace
+	(*NetworkUsage)(nil),          // 53: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 54: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 55: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 56: orch.v1.CheckQuery
+	(*Finding)(nil),               // 57: orch.v1.Finding
+	(*TaskFile)(nil),              // 58: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 59: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 60: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 61: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 62: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 63: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 64: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 65: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 66: orch.v1.LogBatch
+	(*LogLine)(nil),               // 67: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 68: orch.v1.PublishLogsResponse
+	nil,                           // 69: orch.v1.Assignment.LabelsEntry
+	nil,                           // 70: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 71: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 72: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 73: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 74: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 75: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 76: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 77: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 78: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 79: orch.v1.Followed.InFlightEntry
+	nil,                           // 80: orch.v1.Followed.RequestsEntry
+	nil,                           // 81: orch.v1.VisitQuery.HeadersEntry
+	(*ReportStatus)(nil),          // 82: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 83: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 84: orch.v1.BackupReport
+	(*Wake)(nil),                  // 85: orch.v1.Wake
+	(*TaskStatus)(nil),            // 86: orch.v1.TaskStatus
+	(*Membership)(nil),            // 87: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 88: google.protobuf.Duration
+	(TaskDesired)(0),              // 89: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 90: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 91: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 92: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 93: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 94: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 95: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 96: orch.v1.Tracing
+	(*Maintenance)(nil),           // 97: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 98: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 99: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 100: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 101: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 102: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 103: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 104: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 105: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 106: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 107: orch.v1.LoadQuery
+	(*RegistryLoginQuery)(nil),    // 108: orch.v1.RegistryLoginQuery
+	(*TagQuery)(nil),              // 109: orch.v1.TagQuery
+	(*HistoryQuery)(nil),          // 110: orch.v1.HistoryQuery
+	(*FileRef)(nil),               // 111: orch.v1.FileRef
+	(*Volume)(nil),                // 112: orch.v1.Volume
+	(*StaleFiles)(nil),            // 113: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 114: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 115: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 116: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 117: orch.v1.LoadReport
+	(*Symptom)(nil),               // 118: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 119: orch.v1.RegistryLoginCheck
+	(*TagAnswer)(nil),             // 120: orch.v1.TagAnswer
+	(*NodeHistory)(nil),           // 121: orch.v1.NodeHistory
+	(*BackupRun)(nil),             // 122: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 123: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 124: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 125: orch.v1.HealthCheck
+	(*DiskPoint)(nil),             // 126: orch.v1.DiskPoint
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	81,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	82,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	59,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	82,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	83,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	60,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	20,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	30,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	35,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	83,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	84,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	82,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	85,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	31,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	36,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	84,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	85,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	83,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	86,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	60,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	64,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	61,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	65,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	86,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	58,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	87,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	59,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	21,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	13,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	34,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	35,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	36,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	87,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	37,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	88,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	88,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	89,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	57,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	89,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	90,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	58,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	12,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	90,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	68,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	91,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	92,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	92,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	85,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	69,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	70,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	92,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	87,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	91,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	69,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	92,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	93,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	93,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	86,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	70,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	71,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	93,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	88,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	11,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
 	10,  // 43: orch.v1.Assignment.filled_folders:type_name -> orch.v1.FilledFolder
-	93,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	94,  // 44: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	18,  // 45: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	19,  // 46: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	17,  // 47: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	16,  // 48: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	15,  // 49: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	94,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	95,  // 50: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 51: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	14,  // 52: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	95,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	96,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	91,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	71,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	97,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	72,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	73,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	74,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	75,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	98,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	91,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	92,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
-	99,  // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	76,  // 66: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	77,  // 67: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	78,  // 68: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	79,  // 69: orch.v1.Followed.requests:type_name -> orch.v1.Followed.RequestsEntry
-	40,  // 70: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	55,  // 71: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	38,  // 72: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	32,  // 73: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	31,  // 74: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	100, // 75: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	44,  // 76: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	101, // 77: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	102, // 78: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	103, // 79: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	104, // 80: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	105, // 81: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	106, // 82: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	61,  // 83: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	96,  // 53: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	97,  // 54: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	92,  // 55: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	72,  // 56: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	98,  // 57: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	73,  // 58: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	74,  // 59: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	75,  // 60: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	76,  // 61: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	99,  // 62: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	92,  // 63: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	93,  // 64: orch.v1.EndpointService.stack_created_at:type_name -> google.protobuf.Timestamp
+	100, // 65: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	77,  // 66: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	78,  // 67: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	79,  // 68: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	80,  // 69: orch.v1.Followed.requests:type_name -> orch.v1.Followed.RequestsEntry
+	41,  // 70: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	56,  // 71: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	39,  // 72: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	33,  // 73: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	32,  // 74: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	101, // 75: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	45,  // 76: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	102, // 77: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	103, // 78: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	104, // 79: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	105, // 80: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	106, // 81: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	107, // 82: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	62,  // 83: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
 	22,  // 84: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
-	25,  // 85: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
-	28,  // 86: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
-	26,  // 87: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	107, // 88: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
-	108, // 89: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
-	109, // 90: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
-	23,  // 91: orch.v1.Ask.visit:type_name -> orch.v1.VisitQuery
-	80,  // 92: orch.v1.VisitQuery.headers:type_name -> orch.v1.VisitQuery.HeadersEntry
-	87,  // 93: orch.v1.VisitQuery.timeout:type_name -> google.protobuf.Duration
-	110, // 94: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	111, // 95: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	90,  // 96: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	112, // 97: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	41,  // 98: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	56,  // 99: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	39,  // 100: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	33,  // 101: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	49,  // 102: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	113, // 103: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	114, // 104: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	115, // 105: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	116, // 106: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	62,  // 107: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	117, // 108: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	29,  // 109: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	27,  // 110: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	118, // 111: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
-	119, // 112: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
-	120, // 113: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
-	24,  // 114: orch.v1.Answer.visit:type_name -> orch.v1.VisitResult
-	111, // 115: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	92,  // 116: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	111, // 117: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	33,  // 118: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	113, // 119: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	37,  // 120: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	121, // 121: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	122, // 122: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 123: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 124: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	87,  // 125: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	123, // 126: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	124, // 127: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	87,  // 128: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	42,  // 129: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	43,  // 130: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	87,  // 131: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	92,  // 132: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	87,  // 133: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	92,  // 134: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	47,  // 135: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	48,  // 136: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	92,  // 137: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	50,  // 138: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	53,  // 139: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	45,  // 140: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	54,  // 141: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	46,  // 142: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	125, // 143: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
-	52,  // 144: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	45,  // 145: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	51,  // 146: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
-	92,  // 147: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	87,  // 148: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	92,  // 149: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	63,  // 150: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	92,  // 151: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	92,  // 152: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	66,  // 153: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	92,  // 154: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 155: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	65,  // 156: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 157: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	67,  // 158: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	157, // [157:159] is the sub-list for method output_type
-	155, // [155:157] is the sub-list for method input_type
-	155, // [155:155] is the sub-list for extension type_name
-	155, // [155:155] is the sub-list for extension extendee
-	0,   // [0:155] is the sub-list for field type_name
+	26,  // 85: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
+	29,  // 86: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
+	27,  // 87: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
+	108, // 88: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
+	109, // 89: orch.v1.Ask.tag:type_name -> orch.v1.TagQuery
+	110, // 90: orch.v1.Ask.history:type_name -> orch.v1.HistoryQuery
+	24,  // 91: orch.v1.Ask.visit:type_name -> orch.v1.VisitQuery
+	23,  // 92: orch.v1.Ask.clients:type_name -> orch.v1.ClientsQuery
+	81,  // 93: orch.v1.VisitQuery.headers:type_name -> orch.v1.VisitQuery.HeadersEntry
+	88,  // 94: orch.v1.VisitQuery.timeout:type_name -> google.protobuf.Duration
+	111, // 95: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	112, // 96: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	91,  // 97: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	113, // 98: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	42,  // 99: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	57,  // 100: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	40,  // 101: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	34,  // 102: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	50,  // 103: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	114, // 104: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	115, // 105: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	116, // 106: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	117, // 107: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	63,  // 108: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	118, // 109: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	30,  // 110: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	28,  // 111: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	119, // 112: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	120, // 113: orch.v1.Answer.tag:type_name -> orch.v1.TagAnswer
+	121, // 114: orch.v1.Answer.history:type_name -> orch.v1.NodeHistory
+	25,  // 115: orch.v1.Answer.visit:type_name -> orch.v1.VisitResult
+	112, // 116: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	93,  // 117: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	112, // 118: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	34,  // 119: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	114, // 120: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	38,  // 121: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	122, // 122: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	123, // 123: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 124: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 125: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	88,  // 126: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	124, // 127: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	125, // 128: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	88,  // 129: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	43,  // 130: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	44,  // 131: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	88,  // 132: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	93,  // 133: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	88,  // 134: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	93,  // 135: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	48,  // 136: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	49,  // 137: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	93,  // 138: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	51,  // 139: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	54,  // 140: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	46,  // 141: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	55,  // 142: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	47,  // 143: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	126, // 144: orch.v1.NodeUsage.disks:type_name -> orch.v1.DiskPoint
+	53,  // 145: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	46,  // 146: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	52,  // 147: orch.v1.TaskUsage.space:type_name -> orch.v1.TaskSpace
+	93,  // 148: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	88,  // 149: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	93,  // 150: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	64,  // 151: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	93,  // 152: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	93,  // 153: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	67,  // 154: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	93,  // 155: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 156: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	66,  // 157: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 158: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	68,  // 159: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	158, // [158:160] is the sub-list for method output_type
+	156, // [156:158] is the sub-list for method input_type
+	156, // [156:156] is the sub-list for extension type_name
+	156, // [156:156] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -7584,17 +7660,18 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Tag)(nil),
 		(*Ask_History)(nil),
 		(*Ask_Visit)(nil),
+		(*Ask_Clients)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[33].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[51].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[57].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[34].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[52].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[58].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   81,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1407,9 +1407,10 @@ func (x *ApplyRequest) GetAccept() []string {
 
 // Risk is a harm that a release may do. The release is refused unless its request accepts the risk by name.
 type Risk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty-data | lockout | no-snapshot | old-image | other-project | other-env | second-stack
-	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // whole sentences, with the way to avoid it
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// empty-data | lockout | no-certificate | no-snapshot | old-image | other-project | other-env | second-stack
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // whole sentences, with the way to avoid it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5166,6 +5167,7 @@ type SetStackRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"` // stop | start | remove
 	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`  // remove it even if services of other stacks refer to its services
+	Accept        []string               `protobuf:"bytes,4,rep,name=accept,proto3" json:"accept,omitempty"` // names of a removal's risks, as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5219,6 +5221,13 @@ func (x *SetStackRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *SetStackRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
 }
 
 type SetStackResponse struct {
@@ -5276,8 +5285,9 @@ type RollbackStackRequest struct {
 	Pace    string `protobuf:"bytes,5,opt,name=pace,proto3" json:"pace,omitempty"`  // as in Release; empty: policy
 	// The stack's secrets return to their values in the target. By default, only a release that has changed nothing but
 	// values which orch has made secrets by itself is undone. Engines before command set 14 keep all values.
-	Secrets       bool `protobuf:"varint,6,opt,name=secrets,proto3" json:"secrets,omitempty"`
-	KeepSecrets   bool `protobuf:"varint,7,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // no value goes back, not even by default; it excludes `secrets`
+	Secrets       bool     `protobuf:"varint,6,opt,name=secrets,proto3" json:"secrets,omitempty"`
+	KeepSecrets   bool     `protobuf:"varint,7,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // no value goes back, not even by default; it excludes `secrets`
+	Accept        []string `protobuf:"bytes,8,rep,name=accept,proto3" json:"accept,omitempty"`                               // names of risks, as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5359,6 +5369,13 @@ func (x *RollbackStackRequest) GetKeepSecrets() bool {
 		return x.KeepSecrets
 	}
 	return false
+}
+
+func (x *RollbackStackRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
 }
 
 type ScaleServiceRequest struct {
@@ -5660,7 +5677,8 @@ type RollbackServiceRequest struct {
 	KeepSecrets bool   `protobuf:"varint,5,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // likewise
 	// If set, the rollback is refused unless it goes to this release, which a dry run has returned as `repeats`. Engines
 	// before command set 14 ignore it.
-	ExpectedRelease uint64 `protobuf:"varint,6,opt,name=expected_release,json=expectedRelease,proto3" json:"expected_release,omitempty"`
+	ExpectedRelease uint64   `protobuf:"varint,6,opt,name=expected_release,json=expectedRelease,proto3" json:"expected_release,omitempty"`
+	Accept          []string `protobuf:"bytes,7,rep,name=accept,proto3" json:"accept,omitempty"` // names of risks, as in ApplyRequest
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5737,10 +5755,18 @@ func (x *RollbackServiceRequest) GetExpectedRelease() uint64 {
 	return 0
 }
 
+func (x *RollbackServiceRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
+}
+
 type RemoveServiceRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"` // even if services of other stacks refer to it
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`  // even if services of other stacks refer to it
+	Accept        []string               `protobuf:"bytes,3,rep,name=accept,proto3" json:"accept,omitempty"` // names of risks, as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5787,6 +5813,13 @@ func (x *RemoveServiceRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *RemoveServiceRequest) GetAccept() []string {
+	if x != nil {
+		return x.Accept
+	}
+	return nil
 }
 
 type SignalRolloutRequest struct {
@@ -13173,13 +13206,14 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05tasks\x18\x04 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12,\n" +
 	"\brollouts\x18\x05 \x03(\v2\x10.orch.v1.RolloutR\brollouts\x12%\n" +
 	"\x0edeploy_refusal\x18\x06 \x01(\tR\rdeployRefusal\x12'\n" +
-	"\x0fclosed_versions\x18\a \x03(\tR\x0eclosedVersions\"S\n" +
+	"\x0fclosed_versions\x18\a \x03(\tR\x0eclosedVersions\"k\n" +
 	"\x0fSetStackRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
-	"\x05force\x18\x03 \x01(\bR\x05force\".\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x16\n" +
+	"\x06accept\x18\x04 \x03(\tR\x06accept\".\n" +
 	"\x10SetStackResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xc5\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xdd\x01\n" +
 	"\x14RollbackStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -13187,7 +13221,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
 	"\x04pace\x18\x05 \x01(\tR\x04pace\x12\x18\n" +
 	"\asecrets\x18\x06 \x01(\bR\asecrets\x12!\n" +
-	"\fkeep_secrets\x18\a \x01(\bR\vkeepSecrets\"\x91\x02\n" +
+	"\fkeep_secrets\x18\a \x01(\bR\vkeepSecrets\x12\x16\n" +
+	"\x06accept\x18\b \x03(\tR\x06accept\"\x91\x02\n" +
 	"\x13ScaleServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\x05R\breplicas\x12:\n" +
@@ -13213,17 +13248,19 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06values\x18\t \x03(\v2\x15.orch.v1.ValueHistoryR\x06valuesB\a\n" +
 	"\x05_wish\"1\n" +
 	"\x15RestartServiceRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"\xc8\x01\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"\xe0\x01\n" +
 	"\x16RollbackServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x12\n" +
 	"\x04pace\x18\x03 \x01(\tR\x04pace\x12\x18\n" +
 	"\asecrets\x18\x04 \x01(\bR\asecrets\x12!\n" +
 	"\fkeep_secrets\x18\x05 \x01(\bR\vkeepSecrets\x12)\n" +
-	"\x10expected_release\x18\x06 \x01(\x04R\x0fexpectedRelease\"F\n" +
+	"\x10expected_release\x18\x06 \x01(\x04R\x0fexpectedRelease\x12\x16\n" +
+	"\x06accept\x18\a \x03(\tR\x06accept\"^\n" +
 	"\x14RemoveServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\\\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x16\n" +
+	"\x06accept\x18\x03 \x03(\tR\x06accept\"\\\n" +
 	"\x14SignalRolloutRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\x12\x12\n" +

@@ -2851,6 +2851,9 @@ type RolloutPolicy struct {
 	OverlapIfUnwritten bool `protobuf:"varint,17,opt,name=overlap_if_unwritten,json=overlapIfUnwritten,proto3" json:"overlap_if_unwritten,omitempty"`
 	// `parallelism` has the default's value, but was set, so the default strategy doesn't let its batches grow.
 	FixedParallelism bool `protobuf:"varint,18,opt,name=fixed_parallelism,json=fixedParallelism,proto3" json:"fixed_parallelism,omitempty"`
+	// The service would start first if its stack showed any clients. The engine sets `order` whenever the tasks are
+	// replaced: start-first if one has accepted a connection.
+	OverlapIfServing bool `protobuf:"varint,19,opt,name=overlap_if_serving,json=overlapIfServing,proto3" json:"overlap_if_serving,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3007,6 +3010,13 @@ func (x *RolloutPolicy) GetOverlapIfUnwritten() bool {
 func (x *RolloutPolicy) GetFixedParallelism() bool {
 	if x != nil {
 		return x.FixedParallelism
+	}
+	return false
+}
+
+func (x *RolloutPolicy) GetOverlapIfServing() bool {
+	if x != nil {
+		return x.OverlapIfServing
 	}
 	return false
 }
@@ -5062,7 +5072,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\x04role\x18\x04 \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x9f\x05\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xd3\x05\n" +
 	"\rRolloutPolicy\x12 \n" +
 	"\vparallelism\x18\x01 \x01(\tR\vparallelism\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12\x14\n" +
@@ -5084,7 +5094,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x12 \n" +
 	"\bsnapshot\x18\x10 \x03(\tB\x04\x88\xb5\x18\vR\bsnapshot\x126\n" +
 	"\x14overlap_if_unwritten\x18\x11 \x01(\bB\x04\x88\xb5\x18\rR\x12overlapIfUnwritten\x121\n" +
-	"\x11fixed_parallelism\x18\x12 \x01(\bB\x04\x88\xb5\x18\x0fR\x10fixedParallelism\"\x84\x02\n" +
+	"\x11fixed_parallelism\x18\x12 \x01(\bB\x04\x88\xb5\x18\x0fR\x10fixedParallelism\x122\n" +
+	"\x12overlap_if_serving\x18\x13 \x01(\bB\x04\x88\xb5\x18\x0fR\x10overlapIfServing\"\x84\x02\n" +
 	"\rRestartPolicy\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\tR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x126\n" +

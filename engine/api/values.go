@@ -19,13 +19,14 @@ const (
 
 // Names of a Risk.
 const (
-	RiskEmptyData    = "empty-data"
-	RiskLockout      = "lockout"
-	RiskOtherProject = "other-project"
-	RiskOtherEnv     = "other-env"
-	RiskSecondStack  = "second-stack"
-	RiskOldImage     = "old-image"
-	RiskNoSnapshot   = "no-snapshot"
+	RiskEmptyData     = "empty-data"
+	RiskLockout       = "lockout"
+	RiskOtherProject  = "other-project"
+	RiskOtherEnv      = "other-env"
+	RiskSecondStack   = "second-stack"
+	RiskOldImage      = "old-image"
+	RiskNoSnapshot    = "no-snapshot"
+	RiskNoCertificate = "no-certificate"
 )
 
 // Availability of a node, set by operators: it gets tasks, gets no new ones, or is emptied.

@@ -96,7 +96,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"RolloutPolicy": {
 		elsewhere: "strategy params_json",
 		harmless: "parallelism delay order monitor max_failure_ratio on_failure before after min_available max_surge " +
-			"deadline supersede snapshot overlap_if_unwritten fixed_parallelism",
+			"deadline supersede snapshot overlap_if_unwritten fixed_parallelism overlap_if_serving",
 	},
 	"RestartPolicy": {harmless: "condition delay max_delay max_attempts window"},
 	"JobPolicy": {
