@@ -88,6 +88,8 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 	case *api.Ask_Ports:
 		id := k.Ports.Task
 		return &api.Answer{Symptoms: a.closedPorts(ctx, a.plane.ServedPorts()[id], a.worker.Processes()[id])}
+	case *api.Ask_Clients:
+		return &api.Answer{HasClients: a.usage.HasClients(a.worker.Processes()[k.Clients.Task])}
 	case *api.Ask_Visit:
 		address, _, err := a.worker.Address(k.Visit.Task)
 		if err != nil {

@@ -64,8 +64,9 @@ var rolloutFunc = &Func{
 				"case for services that write to a volume or host path that isn't shared, use a device, listen on " +
 				"fixed host ports or have max_surge = 0, and for slots that only fit on the node of their old task. " +
 				"A service without clients, such as a scheduler, also stops first: it has no port, route or health " +
-				"check, and no other service has it in depends_on or uses its address. With a strategy, this " +
-				"is the default order of r.replace, and only start-first-if-serving applies the rule for clients."},
+				"check, no other service has it in depends_on or uses its address, and its containers have accepted " +
+				"no connection. With a strategy, this is the default order of r.replace, and only " +
+				"start-first-if-serving applies the rule for clients."},
 		{Name: "monitor", Kind: durationKind, Default: `"10s"`,
 			Doc: "How long new tasks must stay ready to count as successful. Applies to an update's first task, to " +
 				"each batch of a fixed size, to a first release, and after scaling. A strategy monitors its own " +

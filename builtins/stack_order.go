@@ -84,10 +84,10 @@ func (s *Service) stopFirstUnlessChosen() {
 
 	update, rollback := s.spec.Update, s.spec.Rollback
 	if leavesOrder {
-		update = stoppingFirst(update, sharedRollouts)
+		update = stoppingFirst(update)
 	}
 	if writtenRollback.GetOrder() == orderIfServing || (writtenRollback.GetOrder() == "" && leavesOrder) {
-		rollback = stoppingFirst(rollback, sharedRollbacks)
+		rollback = stoppingFirst(rollback)
 	}
 	if spec.LetsNoTaskStop(s.spec, update) || spec.LetsNoTaskStop(s.spec, rollback) {
 		return // min_available says that somebody needs it
@@ -95,12 +95,13 @@ func (s *Service) stopFirstUnlessChosen() {
 	s.spec.Update, s.spec.Rollback = update, rollback
 }
 
-// stoppingFirst returns a policy like p with the order stop-first. shared has the default policies by their order.
-func stoppingFirst(p *api.RolloutPolicy, shared map[string]*api.RolloutPolicy) *api.RolloutPolicy {
-	if p == shared[p.Order] {
-		return shared[api.OrderStopFirst]
+// stoppingFirst returns a policy like p with the order stop-first, which the engine may revise if it finds clients.
+func stoppingFirst(p *api.RolloutPolicy) *api.RolloutPolicy {
+	if p.Order == api.OrderStopFirst && !p.OverlapIfUnwritten {
+		return p
 	}
 	p = proto.CloneOf(p)
+	p.OverlapIfServing = p.Order == api.OrderStartFirst
 	stopFirst.applyTo(p)
 	return p
 }

@@ -39,5 +39,6 @@ func TestAServiceWithoutClientsStopsFirst(t *testing.T) {
 		evalWith(t, run, text)
 		a := spec.Find(run.Spec.Services, "a")
 		assert.Equal(t, []string{c.update, c.rollback}, []string{a.Update.Order, a.Rollback.Order}, text)
+		assert.Equal(t, c.update == stop, a.Update.OverlapIfServing, text)
 	}
 }

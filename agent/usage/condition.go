@@ -112,6 +112,24 @@ func (r *Reader) Listening(parts []task.Processes) (all []netip.AddrPort, isKnow
 	return slices.Compact(all), isKnown
 }
 
+// HasClients reports whether a container listens on its network, and has accepted a connection since its start. In the
+// host's network namespace, the kernel's count would include other programs.
+func (r *Reader) HasClients(parts []task.Processes) bool {
+	if len(parts) == 0 || !parts[0].Network {
+		return false
+	}
+	listening, _ := r.Listening(parts)
+	if !slices.ContainsFunc(listening, func(at netip.AddrPort) bool { return !at.Addr().IsLoopback() }) {
+		return false
+	}
+	proc, err := r.proc.Proc(parts[0].PID)
+	if err != nil {
+		return false
+	}
+	counts, err := proc.Snmp()
+	return err == nil && counts.PassiveOpens != nil && *counts.PassiveOpens > 0
+}
+
 // Listeners returns the listening TCP sockets in the network namespace of processes, by inode.
 func (r *Reader) Listeners(p task.Processes) map[string]netip.AddrPort {
 	all := map[string]netip.AddrPort{}

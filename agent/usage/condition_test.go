@@ -53,6 +53,36 @@ func TestCondition(t *testing.T) {
 	}
 }
 
+// The files are those of tcp4_seq_show in the kernel's net/ipv4/tcp_ipv4.c, and of net/ipv4/proc.c.
+func TestOnlyAReachableTaskThatHasAcceptedConnectionsHasClients(t *testing.T) {
+	const anyAddress, loopback, dockerDNS = "00000000", "0100007F", "0B00007F"
+	for _, c := range []struct {
+		address, accepted         string
+		hasOwnNetwork, hasClients bool
+	}{
+		{anyAddress, "3", true, true},
+		{anyAddress, "0", true, false},
+		{loopback, "3", true, false},
+		{dockerDNS, "3", true, false},
+		{anyAddress, "3", false, false},
+	} {
+		dir := t.TempDir()
+		for path, text := range map[string]string{
+			"proc/7/cgroup":         "0::/c\n",
+			"cgroup/c/cgroup.procs": "7\n",
+			"proc/7/net/tcp":        "sl\n 0: " + c.address + ":1F90 00000000:0000 0A 0:0 0:0 0 0 0 12345 1\n",
+			"proc/7/net/snmp":       "Tcp: ActiveOpens PassiveOpens\nTcp: 9 " + c.accepted + "\n",
+		} {
+			require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, path)), 0o755))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, path), []byte(text), 0o644))
+		}
+		r, err := open(filepath.Join(dir, "proc"), filepath.Join(dir, "cgroup"), filepath.Join(dir, "block"))
+		require.NoError(t, err)
+		parts := []task.Processes{{PID: 7, Cgroup: "/c", Network: c.hasOwnNetwork}}
+		require.Equal(t, c.hasClients, r.HasClients(parts), "%+v", c)
+	}
+}
+
 func TestATaskOnTheHostListensOnlyOnItsOwnSockets(t *testing.T) {
 	listen := func() *net.TCPListener {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

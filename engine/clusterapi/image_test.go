@@ -31,6 +31,7 @@ type desk struct {
 	asked []string                    // the nodes that were told to ask the registry
 
 	isUnwritten bool // what nodes say about the folders of their tasks
+	hasClients  bool // and about their connections
 	preview     *api.FolderPreview
 }
 
@@ -53,7 +54,7 @@ func (d *desk) Ask(_ context.Context, node string, ask *api.Ask) (*api.Answer, e
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if ask.GetImage() == nil {
-		return &api.Answer{Unwritten: d.isUnwritten, Folder: d.preview}, nil
+		return &api.Answer{Unwritten: d.isUnwritten, HasClients: d.hasClients, Folder: d.preview}, nil
 	}
 	q := ask.GetImage()
 	found := cmp.Or(d.nodes[node], d.tags[q.Image])

@@ -132,7 +132,7 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 		svc.AtMostOne = false
 		for _, policy := range []*api.RolloutPolicy{svc.Update, svc.Rollback} {
 			if policy != nil {
-				policy.Order, policy.OverlapIfUnwritten = "", false
+				policy.Order, policy.OverlapIfUnwritten, policy.OverlapIfServing = "", false, false
 			}
 		}
 	}

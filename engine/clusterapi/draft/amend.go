@@ -252,15 +252,15 @@ func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.Field
 
 // markAsExplicit marks a field as set by an operator, if orch would otherwise take its value for a default. A drain of
 // 10s looks like the default, which doesn't limit tasks that are scaled away. And chooseOrders would overwrite the
-// order of a policy that has OverlapIfUnwritten.
+// order of a policy that has OverlapIfUnwritten or OverlapIfServing.
 func markAsExplicit(svc *api.ServiceSpec, field string) {
 	switch {
 	case field == "task.drain":
 		svc.FixedDrain = svc.Task.GetDrain().AsDuration() == spec.DefaultDrain
 	case field == "update.order" && svc.Update != nil:
-		svc.Update.OverlapIfUnwritten = false
+		svc.Update.OverlapIfUnwritten, svc.Update.OverlapIfServing = false, false
 	case field == "rollback.order" && svc.Rollback != nil:
-		svc.Rollback.OverlapIfUnwritten = false
+		svc.Rollback.OverlapIfUnwritten, svc.Rollback.OverlapIfServing = false, false
 	}
 }
 

@@ -223,6 +223,7 @@ func (b *Builder) settleImages(ctx context.Context, v state.View, old *api.Stack
 // what that means for their files, data and traffic. It leaves the final spec.
 func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	b.chooseOrders(ctx, old, d)
+	b.chooseOrdersByClients(ctx, v, old, d)
 	d.unwrittenPaths = b.findUnwritten(ctx, old, d)
 	d.noteChangedFiles(v, old)
 	b.previewProjects(ctx, v, old, d)

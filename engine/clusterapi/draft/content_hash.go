@@ -41,6 +41,9 @@ func declaredHash(s *api.StackSpec) string {
 			if policy.GetOverlapIfUnwritten() {
 				policy.Order = "" // it depends on what tasks had written when the release was made
 			}
+			if policy.GetOverlapIfServing() { // likewise on their clients, and earlier versions of orch set no mark
+				policy.Order, policy.OverlapIfServing = api.OrderStopFirst, false
+			}
 		}
 		if svc.Task != nil {
 			svc.Task.Generation = 0

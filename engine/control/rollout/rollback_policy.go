@@ -18,7 +18,8 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 	}
 	// Suppose that v1 from a Compose file got start-first only because no task had written to its folder yet
 	// (OverlapIfUnwritten). If one has since, two tasks must no longer overlap, which only the order of v2 reflects.
-	if declared.OverlapIfUnwritten && s.rollout.Phase == api.PhaseRollback {
+	// Likewise, only v2 may know that the service has clients (OverlapIfServing).
+	if (declared.OverlapIfUnwritten || declared.OverlapIfServing) && s.rollout.Phase == api.PhaseRollback {
 		p.Order = cmp.Or(s.rollout.To.GetUpdate().GetOrder(), api.OrderStopFirst)
 	}
 	// Failing with the policy "rollback" turns the rollout around, to the version that it has left.

@@ -110,8 +110,8 @@ func (g *Gate) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answe
 func onlyReads(query *api.Ask) bool {
 	switch q := query.What.(type) {
 	case *api.Ask_Traffic, *api.Ask_Check, *api.Ask_Image, *api.Ask_Address, *api.Ask_Usage, *api.Ask_Backups,
-		*api.Ask_Logs, *api.Ask_Ports, *api.Ask_Written, *api.Ask_Clients, *api.Ask_Folder, *api.Ask_Cleanup, *api.Ask_RegistryLogin,
-		*api.Ask_Tag, *api.Ask_History:
+		*api.Ask_Logs, *api.Ask_Ports, *api.Ask_Written, *api.Ask_Folder, *api.Ask_Cleanup, *api.Ask_RegistryLogin,
+		*api.Ask_Tag, *api.Ask_History, *api.Ask_Clients:
 		return true
 	case *api.Ask_Images:
 		return len(q.Images.GetRemove()) == 0
