@@ -37,7 +37,8 @@ var volumeFunc = &Func{
 				"needed with NFS or CIFS options or well-known network drivers."},
 		{Name: "formerly", Kind: list(textKind), Default: "[]",
 			Doc: "Names of Docker volumes that may hold its data from before, such as one that Compose created. If a " +
-				"node has one when this volume is first needed, its tasks wait until you adopt or decline it."},
+				"node has one when this volume is first needed, its tasks wait until you adopt or decline it. " +
+				"A volume that isn't tied to a node can't adopt one, so its deployment is refused instead."},
 		{Name: "backup", Kind: backupKind, Default: "None",
 			Doc: "How it is backed up: backup(), or False for no backups. None means daily if the cluster has a " +
 				"target, unless it is a replica or its stack has a ttl."},

@@ -53,7 +53,7 @@ func (a *actor) saveWrittenFiles() error {
 		return nil
 	}
 	written, err := keeper.SaveWrittenFiles(a.t)
-	if err == nil {
+	if err == nil || len(written) > 0 { // a file that can't be saved is still in the node's memory
 		a.update(func(s *api.TaskStatus) { s.WrittenFiles = written })
 	}
 	return err

@@ -34,7 +34,7 @@ func (s *Server) RollbackStack(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	out, err := s.previewOrCommit(ctx, d, isDryRun(r.Msg))
+	out, err := s.previewOrRollBack(ctx, d, isDryRun(r.Msg), r.Msg.Accept)
 	if err == nil {
 		out.Msg.Repeats, out.Msg.Snapshots = d.Release.Repeats, d.Snapshots // Repeats is the release that it returns to
 	}
@@ -65,7 +65,7 @@ func (s *Server) RollbackService(
 	if err := s.prepareRollback(ctx, d, r.Msg.Pace); err != nil {
 		return nil, s.draftError(err)
 	}
-	out, err := s.previewOrCommit(ctx, d, isDryRun(r.Msg))
+	out, err := s.previewOrRollBack(ctx, d, isDryRun(r.Msg), r.Msg.Accept)
 	if err == nil && isDryRun(r.Msg) { // a preview says which release and commit this one service returns to
 		out.Msg.Repeats = target
 		out.Msg.Source = spec.ServiceSource(out.Msg.Source, name)
@@ -86,6 +86,25 @@ func (s *Server) rollbackDrafts(allSecrets, noSecrets bool) (*draft.Builder, err
 		drafts.RollbackSecrets = draft.NoSecrets
 	}
 	return drafts, nil
+}
+
+// previewOrRollBack is previewOrCommit for a rollback. Returning to earlier mounts is its purpose and deletes nothing,
+// so the only detached data that counts as a risk is the files that tasks have changed.
+func (s *Server) previewOrRollBack(
+	ctx context.Context, d *draft.Draft, dryRun bool, accepted []string,
+) (*connect.Response[api.ApplyResponse], error) {
+	v := s.Store.View()
+	risks := d.Risks(v, d.DetachedFiles(v), accepted)
+	if dryRun {
+		d.WarnOfRisks(v)
+	} else if err := draft.RefuseRisks(risks); err != nil {
+		return nil, s.draftError(err)
+	}
+	out, err := s.previewOrCommit(ctx, d, dryRun)
+	if err == nil {
+		out.Msg.Risks = risks
+	}
+	return out, err
 }
 
 // previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change.
@@ -158,6 +177,9 @@ func (s *Server) RemoveService(
 	ctx context.Context, r *connect.Request[api.RemoveServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().RemoveService(ctx, r.Msg.Service, r.Msg.Force)
+	if v := s.Store.View(); err == nil {
+		err = draft.RefuseRisks(d.Risks(v, d.DetachedFiles(v), r.Msg.Accept))
+	}
 	if err != nil {
 		return nil, s.draftError(err)
 	}
@@ -176,6 +198,12 @@ func (s *Server) SetStack(
 	// its networks, that wouldn't help, so Apply is left to refuse the removal with a message of its own.
 	if r.Msg.Action == api.StackRemove && !r.Msg.Force && !hasNetworksInUse(v, r.Msg.Name) {
 		if err := draft.CheckRemoval(v, r.Msg.Name); err != nil {
+			return nil, s.draftError(err)
+		}
+	}
+	// A stack with a ttl is meant to go with all of its data.
+	if r.Msg.Action == api.StackRemove && v.Stack(r.Msg.Name).ExpiresAt == nil {
+		if err := draft.CheckRemovedFiles(v, r.Msg.Accept, v.ServicesOf(r.Msg.Name)...); err != nil {
 			return nil, s.draftError(err)
 		}
 	}

@@ -68,19 +68,81 @@ func TestAFailedReleaseReturnsTheDataToTheContainer(t *testing.T) {
 	require.Equal(t, "s/db.1#1", dispatch.Assignment(d.View(), nil, d.newestTask()).InheritsFrom)
 }
 
+// withWritableConfig returns a stack whose service db has a volume, and a writable config at /c.
+func withWritableConfig(content string) *api.StackSpec {
+	stack := writerOf("s", &api.VolumeSpec{Name: "v"}, 1)
+	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
+	stack.Configs = []*api.ConfigSpec{{Name: "c", Content: []byte(content), Digest: digest}}
+	stack.Services[0].Task.Configs = []*api.FileRef{{Name: "c", Path: "/c", Digest: digest, Writable: true}}
+	return stack
+}
+
+func (d *desk) changeConfig() {
+	require.NoError(d, d.world.Report(d.newestTask().Id, func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} }))
+}
+
+func TestAnHeirWaitsForTheNodeOfItsData(t *testing.T) {
+	d := withDataInContainer(t)
+	first := d.newestTask()
+	d.world.Disconnect(first.NodeId)
+	d.declare(api.PullMissing, "db:1")
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.NodeDown(first.NodeId))
+	require.NoError(t, d.world.Advance(10*time.Minute))
+	for _, heir := range d.View().TasksIn("s/db.1") {
+		require.Contains(t, []string{"", first.NodeId}, heir.NodeId, "%s would start without the data", heir.Id)
+	}
+}
+
+func TestNoCommandDropsAChangedConfigUnasked(t *testing.T) {
+	for name, command := range map[string]func(d *desk, accept ...string) error{
+		"rollback": func(d *desk, accept ...string) error {
+			r := &api.RollbackStackRequest{Stack: "s", Accept: accept}
+			return errorOf(d.RollbackStack(d.Context(), connect.NewRequest(r)))
+		},
+		"service rollback": func(d *desk, accept ...string) error {
+			r := &api.RollbackServiceRequest{Service: "s/db", Accept: accept}
+			return errorOf(d.RollbackService(d.Context(), connect.NewRequest(r)))
+		},
+		"service rm": func(d *desk, accept ...string) error {
+			r := &api.RemoveServiceRequest{Service: "s/db", Accept: accept}
+			return errorOf(d.RemoveService(d.Context(), connect.NewRequest(r)))
+		},
+		"stack rm": func(d *desk, accept ...string) error {
+			r := &api.SetStackRequest{Name: "s", Action: api.StackRemove, Accept: accept}
+			return errorOf(d.SetStack(d.Context(), connect.NewRequest(r)))
+		},
+		"secret rotate": func(d *desk, accept ...string) error {
+			r := &api.RotateSecretRequest{Name: "s/pw", Value: []byte("second"), Accept: accept}
+			return errorOf(d.RotateSecret(d.Context(), connect.NewRequest(r)))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDesk(t)
+			for _, content := range []string{"light", "dark"} {
+				stack := withWritableConfig(content + api.SecretPlaceholder("pw", false))
+				stack.Secrets = []*api.SecretSpec{{Name: "pw", Generate: 16}}
+				stack.Services[0].Task.Secrets = []*api.FileRef{{Name: "pw", ValueOnly: true}}
+				stack.Services = append(stack.Services, container("web"))
+				_, err := d.tryDeploy(stack, &api.ApplyRequest{})
+				require.NoError(t, err)
+			}
+			d.changeConfig()
+			require.ErrorContains(t, command(d), "db has changed /c")
+			require.NoError(t, command(d, api.RiskEmptyData))
+		})
+	}
+}
+
 func TestChangesToAWritableConfigAreKept(t *testing.T) {
 	d := newDesk(t)
 	deploy := func(content string, accept ...string) error {
-		stack := writerOf("s", &api.VolumeSpec{Name: "v"}, 1)
-		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
-		stack.Configs = []*api.ConfigSpec{{Name: "c", Content: []byte(content), Digest: digest}}
-		stack.Services[0].Task.Configs = []*api.FileRef{{Name: "c", Path: "/c", Digest: digest, Writable: true}}
-		_, err := d.tryDeploy(stack, &api.ApplyRequest{Accept: accept})
+		_, err := d.tryDeploy(withWritableConfig(content), &api.ApplyRequest{Accept: accept})
 		return err
 	}
 	require.NoError(t, deploy("light"))
 	node := d.newestTask().NodeId
-	require.NoError(t, d.world.Report("s/db.1#1", func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} }))
+	d.changeConfig()
 
 	require.ErrorContains(t, deploy("dark"), "db has changed /c")
 	_, err := d.ScaleService(t.Context(), connect.NewRequest(&api.ScaleServiceRequest{Service: "s/db"}))

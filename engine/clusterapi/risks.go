@@ -13,7 +13,7 @@ import (
 	"orch/internal/prose"
 )
 
-// settleRisks returns the risks of a draft that aren't accepted, and takes away its default snapshots if that is.
+// settleRisks returns the risks of a draft that aren't accepted. If no-snapshot is, the draft takes no default ones.
 func (s *Server) settleRisks(
 	ctx context.Context, d *draft.Draft, detached []*api.DetachedData, accepted []string,
 ) []*api.Risk {

@@ -2,10 +2,13 @@ package clusterapi_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 func TestAnUnavailableRegistryIsARisk(t *testing.T) {
@@ -47,6 +50,44 @@ func TestOnlyANewImageTakesASnapshot(t *testing.T) {
 	require.Len(t, d.View().VolumeSnapshotsOf("s"), 1, "only the newest one is kept")
 	require.Empty(t, deploy("db:4", "2", plain(), api.RiskNoSnapshot))
 	require.Empty(t, deploy("db:5", "2", &api.VolumeSpec{Name: "v", NoBackup: true}))
+}
+
+func TestAStackThatReturnsToItsVolumesTakesASnapshot(t *testing.T) {
+	d := newDesk(t)
+	d.world.JumpClock(time.Since(d.world.Now) - time.Hour) // drafts have the real time
+	deploy := func(image string) {
+		d.publish(image)
+		stack := writerOf("s", &api.VolumeSpec{Name: "v"}, 1)
+		stack.Services[0].Task.Image = image
+		stack.Services[0].Update = &api.RolloutPolicy{Order: api.OrderStopFirst, Parallelism: "1"}
+		_, err := d.tryDeploy(stack, &api.ApplyRequest{})
+		require.NoError(t, err)
+		require.Equal(t, api.OutcomeSucceeded, d.View().ReleaseInForce("s").Outcome)
+	}
+	deploy("db:1")
+	require.NoError(t, d.world.SetStack("s", api.StackRemove))
+	require.NoError(t, d.world.Advance(time.Minute))
+	require.Nil(t, d.View().Stack("s"))
+	deploy("db:2")
+	require.Len(t, d.View().VolumeSnapshotsOf("s"), 1)
+}
+
+func TestAFormerVolumeThatCannotBeAdoptedIsARisk(t *testing.T) {
+	d := newDesk(t)
+	deploy := func(stack string, accept ...string) error {
+		vol := &api.VolumeSpec{Name: "v", Unpinned: true, Formerly: []string{stack + "_v"}}
+		_, err := d.tryDeploy(writerOf(stack, vol, 1), &api.ApplyRequest{Accept: accept})
+		return err
+	}
+	n := proto.CloneOf(d.View().Node("b"))
+	spec.Runtime(n, api.RuntimeDocker).Volumes = []string{"s_v"}
+	_, err := d.Propose(t.Context(), &api.Command{Kind: &api.Command_PutNode{PutNode: n}})
+	require.NoError(t, err)
+
+	require.ErrorContains(t, deploy("s"), "wouldn't get the data in the Docker volume s_v")
+	require.NoError(t, deploy("s", api.RiskEmptyData))
+	require.NoError(t, deploy("s"))
+	require.NoError(t, deploy("other"))
 }
 
 func TestDefaultSnapshotsSuitEveryWriter(t *testing.T) {

@@ -39,6 +39,13 @@ func (s *Server) ScaleService(
 			return nil, err
 		}
 	}
+	for _, pin := range pins {
+		if svc := v.Service(pin.ServiceId); pin.Change.Kind == api.ScalePin && pin.Change.To < state.Replicas(svc) {
+			if err := draft.CheckRemovedFiles(v, r.Msg.Accept, svc); err != nil {
+				return nil, s.draftError(err)
+			}
+		}
+	}
 	out := connect.NewResponse(&api.ApplyResponse{Stack: stackName, Release: stack.Release, Stopped: stack.Stopped})
 	// The release and each pin are separate entries, and an error doesn't undo the earlier ones. The release comes
 	// first, because it has yet to be validated, whereas the pins were checked above.

@@ -20,8 +20,6 @@ func CheckFormerly(v *api.VolumeSpec) error {
 		return errors.New("an external volume already refers to a Docker volume by its name: remove formerly")
 	case api.PerTask(v.Name):
 		return errors.New("volumes that are named per task can't share one former volume: remove formerly")
-	case !IsLocal(v):
-		return errors.New("formerly only works for a volume that keeps its data on one node: use external = True")
 	}
 	for _, name := range v.Formerly {
 		if !dockerVolumeName.MatchString(name) {

@@ -27,7 +27,7 @@ func (v View) InheritedFolders(t *api.Task) Inheritance {
 	earlier := v.earlierTasks(t)
 	// A task that has never been ready has served nobody, and may have damaged its data.
 	i := lastIndexFunc(earlier, func(old *api.Task) bool { return old.Status.GetReadySince() != nil })
-	if i < 0 || v.Node(earlier[i].NodeId).GetStatus() != api.NodeUp {
+	if i < 0 || v.Node(earlier[i].NodeId) == nil {
 		return Inheritance{}
 	}
 	from := earlier[i]

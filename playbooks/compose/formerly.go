@@ -18,13 +18,14 @@ func (im *importer) formerly(root []string, definition any) node {
 		return nil
 	}
 	v := &api.VolumeSpec{ // with the fields that CheckFormerly needs
-		Name: objectName(root[1]), Driver: im.valueOfNode(m["driver"]), Unpinned: im.pin(root, definition) != nil,
-		Options:  map[string]string{"type": im.valueOfNode(options["type"])},
+		Name:     objectName(root[1]),
 		Formerly: []string{cmp.Or(im.valueOfNode(m["name"]), project+"_"+root[1])},
 	}
 	v.External, _ = im.external(definition, root[1])
 	switch {
 	case v.External, options["device"] != nil: // these find their data by themselves
+		return nil
+	case im.valueOfNode(options["type"]) == "tmpfs":
 		return nil
 	case spec.CheckFormerly(v) != nil:
 		im.note(root, "it doesn't take over the Docker volume %s: to use that, declare it as external", v.Formerly[0])

@@ -25,7 +25,7 @@ func TestFormerly(t *testing.T) {
 		"project named": {volume: "{}\nname: Our.Shop", want: "ourshop_db"},
 		"external":      {volume: "{external: true}"},
 		"a folder":      {volume: "{driver_opts: {type: none, o: bind, device: /srv/db}}"},
-		"not pinned":    {volume: "{x-orch-pin: false}", noted: true},
+		"not pinned":    {volume: "{x-orch-pin: false}", want: "myshop_db"},
 		"like orch's":   {volume: "{name: orch_a_b}", noted: true},
 		"deployed":      {deployed: &api.VolumeSpec{Name: "db"}},
 		"deployed with": {deployed: &api.VolumeSpec{Name: "db", Formerly: []string{"myshop_db"}}, want: "myshop_db"},

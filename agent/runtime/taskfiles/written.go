@@ -87,21 +87,22 @@ func (s Slot) adopt(own, live string) error {
 }
 
 // Save saves the changes to the files of a task that has started, and returns the paths in the task of those that
-// differ from their declaration.
-func (s Slot) Save(task string, files []*api.TaskFile) (written []string, err error) {
+// differ from their declaration, also if it fails to save them.
+func (s Slot) Save(task string, files []*api.TaskFile) (written []string, _ error) {
+	var failures []error
 	for i, f := range files {
 		if !f.Writable {
 			continue
 		}
 		isWritten, err := s.save(filepath.Join(s.tasks.Of(task), place(files, i)), f)
 		if err != nil {
-			return nil, fmt.Errorf("cannot save the changes to file %q: %w", f.Name, err)
+			failures = append(failures, fmt.Errorf("cannot save the changes to file %q: %w", f.Name, err))
 		}
 		if isWritten {
 			written = append(written, Path(f))
 		}
 	}
-	return written, nil
+	return written, errors.Join(failures...)
 }
 
 func (s Slot) save(own string, f *api.TaskFile) (isWritten bool, err error) {
@@ -130,7 +131,7 @@ func (s Slot) save(own string, f *api.TaskFile) (isWritten bool, err error) {
 		return false, os.RemoveAll(saved)
 	}
 	if err := os.MkdirAll(s.saved, 0o700); err != nil {
-		return false, err
+		return true, err
 	}
 	err = atomicfile.Write(saved, 0o600, func(w io.Writer) error {
 		_, err := io.Copy(w, io.MultiReader(bytes.NewReader(start), file))

@@ -47,5 +47,12 @@ func TestWrittenFilesOutlastTasksAndReboots(t *testing.T) {
 	require.Equal(t, "dark", read(start("s/web.1#4", "light")))
 
 	require.NoError(t, slot().Remove())
-	require.Equal(t, "light", read(start("s/web.1#5", "light")))
+	last := start("s/web.1#5", "light")
+	require.Equal(t, "light", read(last))
+
+	require.NoError(t, os.WriteFile(last, []byte("dark"), 0))
+	require.NoError(t, os.WriteFile(slot().saved, nil, 0o600)) // so that its folder can't be created
+	written, err := slot().Save("s/web.1#5", declared("light"))
+	require.Error(t, err)
+	require.Equal(t, []string{"/c"}, written, "the next task must still come to this node")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -49,7 +50,7 @@ func (p *serviceRollback) button(
 	to := p.response.Repeats
 	return cs.offer(button{
 		Label: "Roll back", Style: danger, Action: "rollback-service",
-		Fields: map[string]string{"service": id, "release": fmt.Sprint(to)},
+		Fields: map[string]string{"service": id, "release": fmt.Sprint(to), "accept": shownRisks(p.response)},
 		Dialog: &question{
 			Title: fmt.Sprintf("Roll %s back to its version in release %d?", id, to), Confirm: "Roll back the service",
 			Text: describePreview(p.response),
@@ -69,7 +70,9 @@ func rollBackService(ctx context.Context, c clients.Cluster, f url.Values) (stri
 	if fmt.Sprint(preview.Repeats) != f.Get("release") {
 		return "", errPlanChanged
 	}
-	request := &api.RollbackServiceRequest{Service: id, ExpectedRelease: preview.Repeats}
+	request := &api.RollbackServiceRequest{
+		Service: id, ExpectedRelease: preview.Repeats, Accept: strings.Fields(f.Get("accept")),
+	}
 	r, err := clients.Call(ctx, c.RollbackService, request)
 	return fmt.Sprintf("Rolling %s back to its version in release %d.", id, preview.Repeats), orWarnings(r, err)
 }

@@ -20,7 +20,7 @@ var stackActions = map[string]action{
 		if err != nil {
 			return "", err
 		}
-		request := &api.RollbackStackRequest{Stack: f.Get("stack"), Release: n}
+		request := &api.RollbackStackRequest{Stack: f.Get("stack"), Release: n, Accept: strings.Fields(f.Get("accept"))}
 		r, err := clients.Call(ctx, c.RollbackStack, request)
 		text := fmt.Sprintf("Rolling stack %s back to release %d, as release %d.", f.Get("stack"), n, r.GetRelease())
 		if !r.GetChanged() {

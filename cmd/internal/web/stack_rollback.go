@@ -43,12 +43,21 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	text = append(text, describePreview(preview)...)
 	return []button{{
 		Label: "Roll back", Style: danger, Action: "rollback",
-		Fields: map[string]string{"stack": r.Stack, "release": fmt.Sprint(r.Number)},
+		Fields: map[string]string{"stack": r.Stack, "release": fmt.Sprint(r.Number), "accept": shownRisks(preview)},
 		Dialog: &question{
 			Title: fmt.Sprintf("Roll stack %s back to release %d?", r.Stack, r.Number), Text: text,
 			Confirm: fmt.Sprintf("Roll back to release %d", r.Number),
 		},
 	}}
+}
+
+// shownRisks returns the names of a preview's risks, for the field by which its confirmation accepts them.
+func shownRisks(preview *api.ApplyResponse) string {
+	var names []string
+	for _, r := range preview.Risks {
+		names = append(names, r.Name)
+	}
+	return strings.Join(names, " ")
 }
 
 // describePreview returns the paragraphs about the dry run of a rollback.

@@ -34,13 +34,14 @@ counts instead. --plan doesn't ask, as ` + "`orch plan`" + ` has warned of this.
 orch also asks before it takes one of these risks. Without a terminal, or with
 --yes, the release is refused unless --accept names the risk:
 
-  empty-data     a service would start without the data that it has now
-  lockout        a database would refuse the password of its clients
-  no-snapshot    a new image would write to a volume that has no room for a copy
-  old-image      the registry is unavailable, so a tag would keep its old image
-  other-project  the stack was deployed from another repository or folder
-  other-env      the stack has another --env-file, or its .env is missing
-  second-stack   a second stack would stand in for one that has the data
+  empty-data      a service would start without the data that it has now
+  lockout         a database would refuse the password of its clients
+  no-certificate  a hostname would be down until its first certificate arrives
+  no-snapshot     a new image would write to a volume without room for a copy
+  old-image       the registry is unavailable, so a tag would keep its old image
+  other-project   the stack was deployed from another repository or folder
+  other-env       the stack has another --env-file, or its .env is missing
+  second-stack    a second stack would stand in for one that has the data
 
 If a node already has a volume under orch's name for it, which no cluster owns,
 or one that Compose created for the project (see formerly in ` + "`orch doc volume`" + `),

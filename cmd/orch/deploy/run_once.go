@@ -182,7 +182,7 @@ const removeTimeout = time.Minute
 func removeStack(ctx context.Context, client clients.Cluster, stack string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
-	request := &api.SetStackRequest{Name: stack, Action: api.StackRemove}
+	request := &api.SetStackRequest{Name: stack, Action: api.StackRemove, Accept: []string{api.RiskEmptyData}}
 	_, err := clients.Call(ctx, client.SetStack, request)
 	if err == nil {
 		err = render.AwaitStopped(ctx, client, stack, 0, io.Discard)

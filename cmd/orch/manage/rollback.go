@@ -14,14 +14,18 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/clusterapi/draft"
 	"orch/internal/prose"
 )
+
+var rollbackRisks = []string{api.RiskEmptyData, api.RiskLockout, api.RiskNoCertificate, api.RiskSecondStack}
 
 func stackRollback() *cobra.Command {
 	var timeout time.Duration
 	var flags paceFlags
 	var secrets secretFlags
 	var yes, data bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "rollback STACK [RELEASE]", Short: "Roll a stack back to an earlier release",
 		Long: `Deploy an earlier release again, as a new release. Without a number, orch picks
@@ -53,6 +57,7 @@ the stack has converged.`,
 			}
 			request := &api.RollbackStackRequest{
 				Stack: args[0], Confirm: true, Data: data, Pace: pace, Secrets: secrets.all, KeepSecrets: secrets.none,
+				Accept: accept,
 			}
 			if len(args) == 2 {
 				n, err := strconv.ParseUint(args[1], 10, 64)
@@ -75,6 +80,7 @@ the stack has converged.`,
 	secrets.add(cmd)
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
+	cli.AcceptFlag(cmd, &accept, rollbackRisks...)
 	return cmd
 }
 
@@ -96,6 +102,7 @@ func rollBackStack(
 	}
 	// Name the release that was shown, as the default may have changed while the question was open.
 	request.Release, request.Confirm = preview.Repeats, false
+	request.Accept = append(request.Accept, confirmedRisks(cmd, yes, preview)...)
 	r, err := clients.Call(cmd.Context(), client.RollbackStack, request)
 	if err != nil {
 		return err
@@ -116,6 +123,7 @@ func serviceRollback() *cobra.Command {
 	var flags paceFlags
 	var secrets secretFlags
 	var yes bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "rollback STACK/SERVICE", Short: "Roll one service back to an earlier release", Args: cli.ServiceArg,
 		Long: `Deploy what an earlier release declared for one service, but keep its replica
@@ -135,6 +143,7 @@ the service has converged.
 			}
 			request := &api.RollbackServiceRequest{
 				Service: args[0], Confirm: true, Pace: pace, Secrets: secrets.all, KeepSecrets: secrets.none,
+				Accept: accept,
 			}
 			preview, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err == nil {
@@ -148,6 +157,7 @@ the service has converged.
 				return err
 			}
 			request.Confirm = false
+			request.Accept = append(request.Accept, confirmedRisks(cmd, yes, preview)...)
 			request.ExpectedRelease = preview.Repeats // the target may have changed while the question was open
 			r, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err != nil {
@@ -161,7 +171,16 @@ the service has converged.
 	secrets.add(cmd)
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
+	cli.AcceptFlag(cmd, &accept, rollbackRisks...)
 	return cmd
+}
+
+// confirmedRisks returns the names of the risks that an operator has seen and confirmed on a terminal.
+func confirmedRisks(cmd *cobra.Command, yes bool, preview *api.ApplyResponse) []string {
+	if yes || cli.Terminal(cmd) == nil {
+		return nil
+	}
+	return draft.NamesOf(preview.Risks)
 }
 
 // confirmStackRollback is confirmRollback for a stack, with what becomes of its data.

@@ -64,7 +64,7 @@ the cluster updates them one after the other, even if this command exits;
 	}
 	cmd.Flags().StringVar(&from, "from", "", "read the new value from this `file`, or from standard input with -")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which services would be updated")
-	cli.AcceptFlag(cmd, &accept, api.RiskLockout)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData, api.RiskLockout)
 	timeoutFlag(cmd, &timeout)
 	return cmd
 }

@@ -32,6 +32,7 @@ func serviceRestart() *cobra.Command {
 func serviceRm() *cobra.Command {
 	var timeout time.Duration
 	var yes, force bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "rm STACK/SERVICE", Short: "Remove one service from its stack", Args: cli.ServiceArg,
 		Long: `Stop the tasks of one service and remove it from its stack; its volumes are
@@ -42,7 +43,7 @@ whether to create it again.`,
 			if err := cli.ConfirmInteractive(cmd, yes, question); err != nil {
 				return err
 			}
-			request := &api.RemoveServiceRequest{Service: args[0], Force: force}
+			request := &api.RemoveServiceRequest{Service: args[0], Force: force, Accept: accept}
 			r, err := clients.Call(cmd.Context(), client.RemoveService, request)
 			if err != nil {
 				return err
@@ -53,5 +54,6 @@ whether to create it again.`,
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
 	forceFlag(cmd, &force)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData)
 	return cmd
 }

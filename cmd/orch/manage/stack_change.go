@@ -56,6 +56,7 @@ func stackStart() *cobra.Command {
 
 func stackRm() *cobra.Command {
 	var yes, force bool
+	var accept []string
 	cmd := &cobra.Command{
 		Use: "rm STACK", Short: "Remove a stack: its tasks, networks and releases",
 		Long: `Stop the tasks of a stack and delete it with its releases and secrets. A stack
@@ -79,7 +80,7 @@ stays, because the next stack of this name gets it.`,
 			if err != nil {
 				return err
 			}
-			request := &api.SetStackRequest{Name: args[0], Action: api.StackRemove, Force: force}
+			request := &api.SetStackRequest{Name: args[0], Action: api.StackRemove, Force: force, Accept: accept}
 			if err := endStack(cmd, client, request); err != nil {
 				return err
 			}
@@ -93,6 +94,7 @@ stays, because the next stack of this name gets it.`,
 	}
 	cli.YesFlag(cmd, &yes)
 	forceFlag(cmd, &force)
+	cli.AcceptFlag(cmd, &accept, api.RiskEmptyData)
 	return cmd
 }
 

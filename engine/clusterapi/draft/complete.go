@@ -181,6 +181,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 	}
 	d.warn(assetsWarnings(v, stack)...)
 	d.findDataLeftBehind(v)
+	d.findUnusedFormerVolumes(v, old)
 	d.warn(authLoopWarnings(v, stack)...)
 	d.warn(rolePortWarnings(v, stack)...)
 	return nil

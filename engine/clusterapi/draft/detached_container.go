@@ -78,39 +78,3 @@ func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.
 		Advice: advice,
 	}
 }
-
-// DetachedFiles returns the writable configs whose changes by tasks would be lost, because the release replaces the
-// file, or changes the number of replicas, each of which has its own.
-func (d *Draft) DetachedFiles(v state.View) (all []*api.DetachedData) {
-	for _, old := range Running(v, d.Release.Stack).GetServices() {
-		svc := spec.Find(d.Release.Spec.Services, old.Name)
-		next := svc.GetTask()
-		isScaled := svc != nil && svc.Autoscale == nil && svc.Replicas != old.Replicas
-		if isScaled {
-			next = nil
-		}
-		var reported []string
-		for t := range v.EachTaskOf(spec.ServiceID(d.Release.Stack, old.Name)) {
-			for _, p := range v.WrittenFilesKept(t, old.Task) {
-				if !slices.Contains(v.WrittenFilesKept(t, next), p) && !slices.Contains(reported, p) {
-					reported = append(reported, p)
-					all = append(all, describeDetachedFile(old.Name, p, t, isScaled))
-				}
-			}
-		}
-	}
-	return all
-}
-
-func describeDetachedFile(service, file string, t *api.Task, isScaled bool) *api.DetachedData {
-	loss := "and would lose those changes"
-	if isScaled {
-		loss = "and only that replica has those changes"
-	}
-	return &api.DetachedData{
-		Service: service, Path: file, StartsEmpty: true,
-		Text: fmt.Sprintf("%s has changed %s, %s", service, file, loss),
-		Advice: fmt.Sprintf("Fetch them with `orch cp %s FILE`, and merge them into your own file before you go ahead.",
-			shellwords.Quote(t.SlotId+":"+file)),
-	}
-}

@@ -79,8 +79,8 @@ type Draft struct {
 	standIns       []*api.Certificate // stored with the release, for routes that change from cert() to "acme"
 	startsStack    bool               // the stack is removed or stopped and starts again, even without changes
 	replacesQueued bool               // it is a scale that takes the place of a queued release
-	// checkContent and settleRollouts:
-	dataRisks []*api.Risk // see addDataRisk
+	// fillContent, checkContent and settleRollouts:
+	risks []*api.Risk
 	// settleTasks:
 	keptImages []*imageUse // their programs keep what they run
 	// settleRollouts:

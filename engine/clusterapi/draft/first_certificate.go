@@ -20,7 +20,7 @@ const (
 
 // bridgeFirstCertificates looks after the host names that work now, and that a draft leaves to a CA which has issued no
 // certificate for them yet. Until then, a name keeps the pair of its cert(), and a route without TLS keeps serving
-// plain HTTP. Any other name gets a warning. old is what the stack runs.
+// plain HTTP. Any other name is a risk. old is what the stack runs.
 func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *Draft) error {
 	now := time.Now()
 	running := routesOf(old)
@@ -41,7 +41,7 @@ func (b *Builder) bridgeFirstCertificates(v state.View, old *api.StackSpec, d *D
 			pair, _ := servedFor(own, running, name)
 			if !canStandIn(v, pair, now) {
 				if !hasValid && !r.HadNoTls {
-					d.warnOfFirstCertificate(v, r, name)
+					d.addCertificateRisk(v, name)
 				}
 				continue
 			}
@@ -84,19 +84,10 @@ func canStandIn(v state.View, pair *certs.Pair, now time.Time) bool {
 	return pair != nil && pair.Leaf.NotAfter.After(now) && v.Cluster().GetVersion() >= storesStandIns
 }
 
-func (d *Draft) warnOfFirstCertificate(v state.View, r *api.RouteSpec, name string) {
+func (d *Draft) addCertificateRisk(v state.View, name string) {
 	if v.Stack(d.Release.Stack).GetStopped() {
 		return // nothing works now
 	}
-	subject := name
-	if name == r.Host {
-		subject = "it" // the warning begins with the route's host name
-	}
-	problem := subject + " has no certificate until the CA has issued the first one, so all requests fail meanwhile, " +
-		"usually for some seconds"
-	// The draft may be a rollback itself, after which one without a number would go further back.
-	current := currentRelease(v, v.Stack(d.Release.Stack))
-	advice := fmt.Sprintf("make sure that its DNS points to the cluster, and that the CA reaches port 80 or 443; "+
-		"if no certificate arrives, run `orch rollback %s %d`", d.Release.Stack, current.GetNumber())
-	d.warnOfRoute(r, problem, advice)
+	d.addRisk(api.RiskNoCertificate, name+" would be down until the CA has issued its first certificate. If you have "+
+		"a certificate for it, first deploy the route with that, which then stays until the new one has arrived.")
 }

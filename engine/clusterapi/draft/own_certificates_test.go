@@ -97,10 +97,10 @@ func TestAWorkingRouteIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 	h := newHistory(t)
 	h.commit(h.routedDraft(api.TLSPassthrough, chain, key, "", "x.a.test"))
 	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
-	require.Len(t, d.Warnings, 1)
-	require.Contains(t, d.Warnings[0], "route x.a.test: it has no certificate until the CA has issued")
-	require.Contains(t, d.Warnings[0], "`orch rollback app 1`")
-	require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).Warnings)
+	require.Len(t, d.risks, 1)
+	require.ErrorContains(t, RefuseRisks(d.risks), "x.a.test would be down until the CA has issued")
+	require.ErrorContains(t, RefuseRisks(d.risks), "--accept no-certificate")
+	require.Empty(t, h.commit(h.routedDraft(api.TLSAcme, chain, key, "again", "x.a.test")).risks)
 }
 
 func TestOnlyAPlainRouteStaysPlainUntilItsFirstCertificate(t *testing.T) {
@@ -108,7 +108,7 @@ func TestOnlyAPlainRouteStaysPlainUntilItsFirstCertificate(t *testing.T) {
 	h := newHistory(t)
 	h.commit(h.routedDraft(api.TLSOff, chain, key, "", "x.a.test"))
 	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "y.a.test"))
-	require.Empty(t, d.Warnings)
+	require.Empty(t, d.risks)
 	routes := routesOf(d.Release.Spec)
 	require.True(t, routes[0].HadNoTls)
 	require.False(t, routes[1].HadNoTls, "a new route has never been plain")
@@ -128,12 +128,11 @@ func TestARedirectedNameIsNotLeftToItsFirstCertificateInSilence(t *testing.T) {
 	old := h.b.View().Release("app", 1).Spec
 	d, err := h.routedDraft(api.TLSAcme, chain, key, "", "new.a.test")
 	require.NoError(t, err)
-	require.Empty(t, d.Warnings)
+	require.Empty(t, d.risks)
 
 	routesOf(d.Release.Spec)[0].RedirectFrom = []string{"old.a.test"}
 	require.NoError(t, h.b.bridgeFirstCertificates(h.b.View(), old, d))
-	require.Len(t, d.Warnings, 1)
-	require.Contains(t, d.Warnings[0], "route new.a.test: old.a.test has no certificate until the CA has issued")
+	require.ErrorContains(t, RefuseRisks(d.risks), "old.a.test would be down until the CA has issued")
 }
 
 func TestAPairStandsInUntilTheFirstCertificateArrives(t *testing.T) {
@@ -143,7 +142,7 @@ func TestAPairStandsInUntilTheFirstCertificateArrives(t *testing.T) {
 	h := newHistory(t)
 	h.commit(h.routedDraft(api.TLSSecret, chain, key, "", "x.a.test"))
 	d := h.commit(h.routedDraft(api.TLSAcme, chain, key, "", "x.a.test", "new.a.test"))
-	require.Empty(t, d.Warnings)
+	require.Empty(t, d.risks)
 
 	v := h.b.View()
 	require.Nil(t, v.Certificate("new.a.test"))

@@ -80,9 +80,7 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 		d.Changes = d.functionChanges(b.View())
 	}
 	if d.isPlan {
-		for _, r := range append(d.checkoutRisks(b.View()), d.dataRisks...) {
-			d.warnf("warning: %s Otherwise, `orch deploy` needs --accept %s.", r.Text, r.Name)
-		}
+		d.WarnOfRisks(b.View())
 	}
 	d.noteSelfHealing(b.View())
 	return d, nil

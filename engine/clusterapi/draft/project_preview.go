@@ -65,7 +65,7 @@ func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.St
 	}
 	for _, p := range readOnly {
 		if text := p.describeHiddenData(); text != "" {
-			d.addDataRisk(api.RiskEmptyData, text)
+			d.addRisk(api.RiskEmptyData, text)
 		}
 	}
 }

@@ -32,18 +32,25 @@ func (d *Draft) findDataLeftBehind(v state.View) {
 			continue
 		}
 		if text := dataLeftBehind(v, next, other.Name); text != "" {
-			d.addDataRisk(api.RiskSecondStack, text)
+			d.addRisk(api.RiskSecondStack, text)
 		}
 	}
 }
 
-// addDataRisk adds a risk that a deployment has to accept. A rollback must not be refused, so it gets a warning.
-func (d *Draft) addDataRisk(name, text string) {
-	if d.isRollback {
-		d.warn("warning: " + text)
-		return
+// findUnusedFormerVolumes adds a risk for each new volume whose data a node has under a former name, if it can't adopt
+// that. Only a volume that keeps its data on one node has the rows that an adoption needs.
+func (d *Draft) findUnusedFormerVolumes(v state.View, old *api.StackSpec) {
+	for _, vol := range d.Release.Spec.Volumes {
+		if d.isBlind || spec.IsLocal(vol) || spec.DeclaredVolume(old, vol.Name) != nil {
+			continue
+		}
+		for _, name := range vol.Formerly {
+			if slices.ContainsFunc(v.Nodes(), func(n *api.Node) bool { return spec.ListsVolume(n, name) }) {
+				d.addRisk(api.RiskEmptyData, fmt.Sprintf("Volume %s wouldn't get the data in the Docker volume %s. To "+
+					"use that, declare it as external, with that name.", vol.Name, name))
+			}
+		}
 	}
-	d.dataRisks = append(d.dataRisks, &api.Risk{Name: name, Text: text})
 }
 
 // hasAnyRoute reports whether a stack has a route for the same requests as one of routes.

@@ -146,6 +146,13 @@ func whyNotDown(v state.View, svc *api.Service, now time.Time) string {
 			}
 		}
 	}
+	if spec.HasWritableConfig(svc.Spec.Task) && v.Stack(svc.Stack).GetSelfHealing() {
+		for t := range v.EachTaskOf(svc.Id) {
+			if files := v.WrittenFilesKept(t, svc.Spec.Task); len(files) > 0 {
+				return fmt.Sprintf("%s has changed %s, which would be lost with it", t.SlotId, files[0])
+			}
+		}
+	}
 	if n := oldAgent(v); n != nil {
 		return fmt.Sprintf("node %s runs a version of orch that doesn't report load", n.Name)
 	}

@@ -99,6 +99,21 @@ func TestWhatHoldsACount(t *testing.T) {
 	require.Equal(t, []*api.Node{s.State.View().Node("a")}, scale.ReportingNodes(s.State.View()))
 }
 
+func TestAChangedFileHoldsACount(t *testing.T) {
+	s := newShop(t)
+	stack := shopSpec("web:2")
+	stack.Configs = []*api.ConfigSpec{{Name: "c", Digest: "1"}}
+	stack.Services[1].Task.Configs = []*api.FileRef{{Name: "c", Path: "/c", Digest: "1", Writable: true}}
+	_, err := s.Apply(stack, "run")
+	require.NoError(t, err)
+	require.NoError(t, s.Advance(time.Hour))
+	require.Empty(t, s.situate("s/web").WhyNotDown)
+
+	task := state.Latest(s.State.View().TasksIn("s/web.1"))
+	require.NoError(t, s.Report(task.Id, func(status *api.TaskStatus) { status.WrittenFiles = []string{"/c"} }))
+	require.Equal(t, "s/web.1 has changed /c, which would be lost with it", s.situate("s/web").WhyNotDown)
+}
+
 func TestADependencySleepsLastAndWakesWithItsDependent(t *testing.T) {
 	s := newShop(t)
 	require.True(t, s.situate("s/db").CanSleep())

@@ -137,6 +137,9 @@ func groupToRelocate(v state.View, r RestoreRequest, source *api.Node) (group, *
 		return g, nil, fmt.Errorf("the image's VOLUME %s hides a part of it, and any data there is deleted with the "+
 			"task: restore it without --node, which checks that first", path)
 	}
+	if err := checkNoWrittenFiles(v, g); err != nil {
+		return g, nil, err
+	}
 	g.rows = []*api.Volume{row} // the other rows have no data, as was checked above
 	target, err := firstFit(v, nodeRequest{required: r.Node}, func(n *api.Node) error {
 		return firstError(checkTarget(v, g, n), checkCanFill(n, r.Content))

@@ -18,7 +18,6 @@ service("c2", image = "x", hostname = "kafka-" + task.slot)
 service("c3", image = "x", user = "a b")  ### user must be USER or USER:GROUP, such as "1000:1000", not "a b"
 volume("o1", owner = "postgres")  ### owner must be numbers, UID or UID:GID such as "70:70", not "postgres": names differ between images
 volume("f1", formerly = ["old"], external = True)  ### already refers to a Docker volume by its name
-volume("f2", formerly = ["old"], pin = False)  ### keeps its data on one node: use external = True
 volume("f3-" + task.slot, formerly = ["old"])  ### named per task can't share one former volume
 volume("f4", formerly = ["/srv/data"])  ### "/srv/data" is not the name of a Docker volume
 volume("f5", formerly = ["orch-2_shop_db"])  ### is named like a volume that orch manages
