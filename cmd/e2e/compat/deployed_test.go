@@ -104,7 +104,7 @@ func onlyHasNewDefaults(plan *api.Plan) bool {
 	return true
 }
 
-var newDefaults = regexp.MustCompile(`^((update|rollback)\.order|at_most_one)$`)
+var newDefaults = regexp.MustCompile(`^((update|rollback)\.(order|overlap_if_serving)|at_most_one)$`)
 
 func deployedReleases(t *testing.T) (all []string) {
 	archives, err := filepath.Glob("testdata/deployed/*.tar.zst")

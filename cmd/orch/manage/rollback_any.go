@@ -33,7 +33,9 @@ func rollbackCommand() *cobra.Command {
 		// Only this command's flags were parsed, so the service's command needs a copy of their values.
 		var err error
 		service.Flags().VisitAll(func(f *pflag.Flag) {
-			err = errors.Join(err, f.Value.Set(cmd.Flag(f.Name).Value.String()))
+			if given := cmd.Flag(f.Name); given.Changed {
+				err = errors.Join(err, f.Value.Set(given.Value.String()))
+			}
 		})
 		if err != nil {
 			return err

@@ -34,7 +34,8 @@ func (d *Draft) settleDefaultSnapshots(v state.View, old *api.StackSpec) {
 // bringsNewImage reports whether a service gets an image that its data isn't known to work with. running may be nil.
 func (d *Draft) bringsNewImage(v state.View, running *api.TaskSpec, svc *api.ServiceSpec) bool {
 	if running == nil {
-		return true // it may return to its volumes after a removal, which has deleted the record of its image
+		// It may return to its volumes after a removal, which has deleted the record of its image.
+		return svc.Task.Runtime == api.RuntimeDocker
 	}
 	if !d.isFromPlaybook() && !isNewVersion(running, svc.Task) {
 		return false
