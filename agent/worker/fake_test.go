@@ -37,10 +37,13 @@ type fake struct {
 	booted    time.Time        // as Started returns it
 	exits     bool             // tasks have exited when Start returns
 	filesOf   string           // the task of the last SyncFiles
+	rewrites  bool             // Rewrite is supported
 
 	isReadOnly atomic.Bool // its disk
 	isFull     atomic.Bool // its disk
 	hidesFiles atomic.Bool // its volumes do
+
+	scriptsFail atomic.Bool
 }
 
 type thing struct {
@@ -255,7 +258,7 @@ func (f *fake) List(ctx context.Context) ([]task.Observed, error) {
 	return all, nil
 }
 
-// Exec supports three commands: echo TEXT, exit TEXT (with code 3) and hang TEXT.
+// Exec supports these commands: echo TEXT, exit TEXT (with code 3), killed TEXT, hang TEXT and sh SCRIPT.
 func (f *fake) Exec(ctx context.Context, id string, c *task.Command) (int, error) {
 	if err := f.answer(ctx); err != nil {
 		return -1, err
@@ -273,6 +276,11 @@ func (f *fake) Exec(ctx context.Context, id string, c *task.Command) (int, error
 		return 0, nil
 	case "exit":
 		return 3, nil
+	case "sh":
+		if f.scriptsFail.Load() {
+			return 1, nil
+		}
+		return 0, nil
 	case "killed":
 		return 137, nil
 	case "hang":
@@ -334,6 +342,12 @@ func (f *fake) done(what, id string) int {
 	return n
 }
 
+func (f *fake) Rewrite(string, []*api.TaskFile) error {
+	if !f.rewrites {
+		return errors.ErrUnsupported
+	}
+	return nil
+}
+
 func (f *fake) Attach(context.Context, string, *task.Command) error { return errors.ErrUnsupported }
-func (f *fake) Rewrite(string, []*api.TaskFile) error               { return errors.ErrUnsupported }
 func (f *fake) Signal(context.Context, string, string) error        { return errors.ErrUnsupported }

@@ -3,6 +3,9 @@ package worker
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -14,6 +17,12 @@ import (
 
 // signalTimeout is how long a runtime may take to send a signal.
 const signalTimeout = 10 * time.Second
+
+// reloadScript is a script of orch's library that makes a program use its new files, as a signal does for others.
+const reloadScript = "/opt/orch/reload.sh"
+
+// reloadScriptTimeout limits one attempt to run reloadScript.
+const reloadScriptTimeout = 20 * time.Second
 
 // revisions returns the revision that the task should have, and the id of the one that it has.
 func (a *actor) revisions() (wanted task.Revision, loadedID string) {
@@ -31,7 +40,7 @@ func (a *actor) keepReloading(ctx context.Context) {
 	for ctx.Err() == nil {
 		wanted, loadedID := a.revisions()
 		if wanted.ID != loadedID || hasFailed {
-			if err := a.load(ctx, wanted, wanted.Signals(loaded)); err != nil {
+			if err := a.load(ctx, wanted, wanted.Signals(loaded), a.hasReloadScript()); err != nil {
 				hasFailed = true
 				loaded = nil
 				a.update(func(s *api.TaskStatus) { s.ReloadError = err.Error() })
@@ -48,8 +57,9 @@ func (a *actor) keepReloading(ctx context.Context) {
 	}
 }
 
-// load writes the files of a revision, sends signals, and reports that. Sidecars get the files, but no signals.
-func (a *actor) load(ctx context.Context, r task.Revision, signals []string) error {
+// load writes the files of a revision, runs reloadScript if asked to, sends signals, and reports that. Sidecars get the
+// files, but no signals.
+func (a *actor) load(ctx context.Context, r task.Revision, signals []string, runsScript bool) error {
 	if len(r.Files) != len(a.t.Files) {
 		return errors.New("the engine did not send all of its files: the leader's log has the reason")
 	}
@@ -57,6 +67,11 @@ func (a *actor) load(ctx context.Context, r task.Revision, signals []string) err
 		return err
 	}
 	a.sidecars.prepare() // assigns the files to them, too
+	if runsScript {
+		if err := a.runReloadScript(ctx); err != nil {
+			return err
+		}
+	}
 	// Docker may thaw a container to deliver a signal, which would spoil a snapshot.
 	if len(signals) > 0 {
 		leave, err := a.w.gate.enter(ctx, a.t, awaitPauses)
@@ -81,5 +96,24 @@ func (a *actor) load(ctx context.Context, r task.Revision, signals []string) err
 		s.RevisionSince = timestamppb.Now()
 		s.ReloadError = ""
 	})
+	return nil
+}
+
+// hasReloadScript reports whether the task has reloadScript. A sidecar only shares the file.
+func (a *actor) hasReloadScript() bool {
+	isScript := func(f *api.TaskFile) bool { return f.Path == reloadScript }
+	return task.MainID(a.t.ID) == a.t.ID && slices.ContainsFunc(a.t.Files, isScript)
+}
+
+func (a *actor) runReloadScript(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, reloadScriptTimeout)
+	defer cancel()
+	exit, output, err := a.concealResult(a.checkCommand(ctx)(limited, []string{"sh", reloadScript}))
+	if err != nil {
+		return fmt.Errorf("cannot run %s: %w", reloadScript, err)
+	}
+	if exit != 0 {
+		return fmt.Errorf("%s exited with code %d: %s", reloadScript, exit, strings.TrimSpace(output))
+	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (a *actor) start(agentCtx, ctx context.Context) {
 	t := *a.t
 	t.Files = wanted.Files
 	if wanted.ID != loadedID { // the files may have changed since the task was prepared
-		if err := a.load(ctx, wanted, nil); err != nil {
+		if err := a.load(ctx, wanted, nil, false); err != nil {
 			a.reportHostFault(ctx, err)
 			return
 		}
