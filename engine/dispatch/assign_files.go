@@ -28,7 +28,7 @@ func (b builder) addFilesAndRights(
 	return values
 }
 
-// addOtherPasswords lists in a database's file the other values of its secrets that it has to accept.
+// addOtherPasswords lists in a database's file the values of its secrets that it has to accept.
 func (b builder) addOtherPasswords(as *api.Assignment, svc *api.Service, revision *api.Revision) {
 	i := slices.IndexFunc(as.Files, func(f *api.TaskFile) bool { return f.Path == reconcile.OtherPasswordsFile })
 	if i < 0 {
@@ -36,9 +36,9 @@ func (b builder) addOtherPasswords(as *api.Assignment, svc *api.Service, revisio
 	}
 	list := as.Files[i]
 	for _, ref := range as.Spec.GetSecrets() {
-		for _, digest := range reconcile.OtherPasswords(revision, ref) {
-			if other := b.secret(svc, &api.FileRef{Name: ref.Name, Digest: digest}); other != nil {
-				list.Content = fmt.Appendf(list.Content, "%s %x\n", ref.Path, bytes.TrimRight(other.Content, "\n"))
+		for _, digest := range reconcile.ListedPasswords(revision, ref) {
+			if value := b.secret(svc, &api.FileRef{Name: ref.Name, Digest: digest}); value != nil {
+				list.Content = fmt.Appendf(list.Content, "%s %x\n", ref.Path, bytes.TrimRight(value.Content, "\n"))
 			}
 		}
 	}

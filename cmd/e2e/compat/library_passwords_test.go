@@ -44,9 +44,13 @@ type passwordCluster struct {
 }
 
 func newPasswordCluster(t *testing.T, call string) *passwordCluster {
+	return newPasswordClusterOf(t, strings.Replace(databaseWithClients, "CALL", call, 1))
+}
+
+func newPasswordClusterOf(t *testing.T, playbook string) *passwordCluster {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.star")
-	require.NoError(t, os.WriteFile(path, []byte(strings.Replace(databaseWithClients, "CALL", call, 1)), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(playbook), 0o600))
 	result, err := eval.Eval(t.Context(), eval.Options{Path: path, MaxTime: time.Hour})
 	require.NoError(t, err)
 	c := &passwordCluster{T: t, bundle: result.Bundle}
@@ -175,7 +179,8 @@ func TestMariaDBOfAnEarlierReleaseNeedsItsNewScriptsForARotation(t *testing.T) {
 	c := newPasswordCluster(t, mariaDBCall)
 	current := c.bundle
 	isNew := func(f *api.BundleFile) bool {
-		return strings.Contains(f.Path, "passwords") || strings.HasSuffix(f.Path, "/also-accepted")
+		return strings.Contains(f.Path, "passwords") || strings.HasSuffix(f.Path, "/also-accepted") ||
+			strings.HasSuffix(f.Path, "/reload.sh")
 	}
 	c.bundle = &api.Bundle{Root: current.Root, Files: slices.DeleteFunc(slices.Clone(current.Files), isNew)}
 	c.bundle.Hash = eval.BundleHash(c.bundle)

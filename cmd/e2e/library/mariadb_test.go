@@ -48,6 +48,7 @@ const realMariaDB = `export MYSQL_UNIX_PORT=$top/tmp/socket MYSQL_TCP_PORT=%d
 	export ORCH_MARIADB_LOGINS="$ORCH_MARIADB_LOGINS
 wiki wiki $top/wiki-password"
 	is_healthy() { sh lib/mariadb/scripts/health.sh; }
+	reload() { sh lib/mariadb/scripts/reload.sh; }
 	start() {
 		sh lib/mariadb/scripts/start.sh --datadir="$top/volume" --pid-file="$top/tmp/pid" --bind-address=127.0.0.1 \
 			--innodb-log-file-size=4M --innodb-buffer-pool-size=8M >tmp/log 2>&1 &
@@ -88,13 +89,24 @@ func TestMariaDBAcceptsThePasswordsThatClientsHave(t *testing.T) {
 		printf 11.8.3-MariaDB >volume/mariadb_upgrade_info # as the double of mariadbd says
 		echo wiki >wiki-password`)
 
-	alsoAccept("secret")
+	alsoAccept("new", "secret")
 	require.Equal(t, "[secret][new]", run("echo new >password; start; logins app"), "before the first check")
 	require.Equal(t, "[secret][new]", run("is_healthy; logins app"))
 	require.Equal(t, "[wiki]", run("logins wiki"))
 
-	alsoAccept("secret", `it's \é`, "")
+	alsoAccept("new", "secret", `it's \é`, "")
 	require.Equal(t, `[secret][new][it's \é]`, run("is_healthy; logins app"))
+
+	// The agent writes the list before the password's own file.
+	alsoAccept("secret")
+	require.Equal(t, "[secret]", run("reload; logins app"))
+
+	// The server stays healthy if it can't apply a new password, and only the reload fails.
+	alsoAccept("new", "secret")
+	require.Equal(t, "MariaDB has not changed its passwords: ERROR 2002",
+		run("mv tmp/socket tmp/away; ! reload 2>&1; is_healthy >/dev/null; mv tmp/away tmp/socket"))
+	require.Equal(t, "[secret][new]", run("reload; logins app"))
+	require.Contains(t, run("echo wrong >password; ! is_healthy && echo new >password"), "Access denied")
 
 	alsoAccept()
 	said := run("mv tmp/socket tmp/away; is_healthy; mv tmp/away tmp/socket")
@@ -102,7 +114,7 @@ func TestMariaDBAcceptsThePasswordsThatClientsHave(t *testing.T) {
 	require.Equal(t, "[new]", run("is_healthy; mariadb -e 'FLUSH PRIVILEGES'; logins app"))
 
 	// Files from a backup may have any passwords.
-	alsoAccept("secret")
+	alsoAccept("new", "secret")
 	run("is_healthy; stop")
 	alsoAccept()
 	require.Equal(t, "[new]", run("start; logins app"))

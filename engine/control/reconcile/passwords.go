@@ -14,8 +14,8 @@ import (
 // A database gets a new password before its clients do, and an automatic rollback takes it from the clients first. So
 // it has to accept both values until no task has the other one, and the release can't be rolled back any more.
 //
-// Those other values are part of the database's revision, so their end is a reload instead of a second restart. The
-// dispatcher lists them in OtherPasswordsFile, and the scripts of mariadb() apply that.
+// Those other values are part of the database's revision, so they come and go by reloads. The dispatcher lists them in
+// OtherPasswordsFile, and the scripts of mariadb() apply that.
 
 // OtherPasswordsFile is the path of a file among the library's scripts.
 const OtherPasswordsFile = "/opt/orch/also-accepted"
@@ -29,8 +29,18 @@ func AcceptsOtherPasswords(t *api.TaskSpec) bool {
 	return slices.ContainsFunc(t.GetConfigs(), func(f *api.FileRef) bool { return f.Path == OtherPasswordsFile })
 }
 
-// OtherPasswords returns the digests of the other values that a revision has for one of its task's secrets.
-func OtherPasswords(r *api.Revision, secret *api.FileRef) []string {
+// ListedPasswords returns the digests of the values that OtherPasswordsFile lists for a secret of a task with the
+// revision r. It lists none if the secret's own file has the only value, and can't change.
+func ListedPasswords(r *api.Revision, secret *api.FileRef) []string {
+	others := otherPasswords(r, secret)
+	if len(others) == 0 && secret.OnChange == "" {
+		return nil
+	}
+	return append([]string{secret.Digest}, others...)
+}
+
+// otherPasswords returns the digests of the other values that a revision has for one of its task's secrets.
+func otherPasswords(r *api.Revision, secret *api.FileRef) []string {
 	return strings.Fields(r.GetDigests()[otherPasswordsKey(secret)])
 }
 
@@ -70,6 +80,12 @@ func neededSecretValues(v state.View, stack string) map[string]map[string]bool {
 				needed[secret.Name] = map[string]bool{}
 			}
 			needed[secret.Name][secret.Digest] = true
+		}
+	}
+	// A service only gets its new spec when its rollout begins, and gets the old one back before its tasks do.
+	if release := v.Release(stack, v.Stack(stack).GetRelease()); release != nil && release.Outcome == "" {
+		for _, svc := range release.Spec.Services {
+			add(svc.Task)
 		}
 	}
 	for _, svc := range v.ServicesOf(stack) {

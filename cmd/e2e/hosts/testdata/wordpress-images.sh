@@ -8,7 +8,7 @@ set -eu
 . "$(dirname "$0")/debian13-image.sh"
 
 mariadb() {
-	unpack mariadb-server
+	unpack mariadb-server util-linux # each Ubuntu has util-linux, with flock
 	install -d -o 999 -g 999 -m 1777 "$root/run/mysqld"
 	install -d -o 999 -g 999 "$root/var/lib/mysql" && mkdir "$root/docker-entrypoint-initdb.d"
 	ln -sf mariadb.cnf "$root/etc/mysql/my.cnf"

@@ -1,19 +1,12 @@
 # shellcheck shell=sh source-path=SCRIPTDIR
 # Logs in as the application does. A server without a free connection or without room still serves, so it only warns.
 
-# update_passwords applies the engine's changes to also-accepted. After a failure, the next check tries again.
-update_passwords() (
-	set -e
-	. "${0%/*}/passwords.sh"
-	[ "$other_passwords" != "$(cat /tmp/orch-applied-passwords)" ] || exit 0
-	statements=$(printf '%s\n' "$ORCH_MARIADB_LOGINS" | while read -r user _ file; do
-		set_passwords "$user" "$file"
-	done)
-	printf %s "SET lock_wait_timeout = 2; $statements" | mariadb
-	printf %s "$other_passwords" >/tmp/orch-applied-passwords
-)
+fail() {
+	printf '%s\n' "$said" | tail -n 1
+	exit 1
+}
 
-update_passwords >/dev/null 2>&1 # the client's message would quote the passwords
+sh "${0%/*}/reload.sh" >/dev/null 2>&1
 update_status=$?
 password=$(cat "$MARIADB_PASSWORD_FILE")
 said=$(MYSQL_PWD=$password mariadb -h 127.0.0.1 -u "$MARIADB_USER" -e 'DO 1' "$MARIADB_DATABASE" 2>&1)
@@ -26,10 +19,11 @@ case $?:$said in
 		'make its pool smaller, or raise max_connections in settings'
 	exit 0
 	;;
-*)
-	printf '%s\n' "$said" | tail -n 1
-	exit 1
+*'Access denied'*)
+	# If only the update to a new password has failed, the server still serves the clients, which have the old one.
+	[ $update_status != 0 ] || fail
 	;;
+*) fail ;;
 esac
 if [ $(($(stat -f -c '%a * %S' /var/lib/mysql))) -lt $((32 << 20)) ]; then
 	echo 'orch-warning: its disk is full, so writes fail or wait'

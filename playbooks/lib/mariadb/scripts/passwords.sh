@@ -1,6 +1,7 @@
 # shellcheck shell=sh disable=SC2119,SC2120
-# What start.sh and health.sh share. A user can log in with its own password, and with those in other_passwords.
-other_passwords=$(cat "${0%/*}/also-accepted")
+# What start.sh and reload.sh share. If also-accepted lists passwords for a user, only those count, because the agent
+# can't change that file and the secret's own at the same moment.
+listed_passwords=$(cat "${0%/*}/also-accepted")
 
 # hex OPTIONS... prints what od reads. A pipeline would hide its failure, and give a user an empty password.
 hex() {
@@ -10,14 +11,18 @@ hex() {
 
 # set_passwords USER FILE prints the statement that replaces all passwords of a user. It needs `set -e`.
 set_passwords() {
-	password=$(cat "$2")
-	password_hex=$(printf %s "$password" | hex)
-	printf %s "EXECUTE IMMEDIATE CONCAT('ALTER USER \`$1\`@\`%\` IDENTIFIED VIA mysql_native_password USING '," \
-		" QUOTE(PASSWORD(x'$password_hex'))"
-	printf '%s\n' "$other_passwords" | while read -r other_file other_hex; do
-		if [ "$other_file" = "$2" ] && [ -n "$other_hex" ]; then
-			printf %s ", ' OR mysql_native_password USING ', QUOTE(PASSWORD(x'$other_hex'))"
-		fi
+	values=$(printf '%s\n' "$listed_passwords" | while read -r listed_file value; do
+		[ "$listed_file" != "$2" ] || printf %s "${value:+$value }"
+	done)
+	if [ -z "$values" ]; then
+		password=$(cat "$2")
+		values=$(printf %s "$password" | hex)
+	fi
+	printf %s "EXECUTE IMMEDIATE CONCAT('ALTER USER \`$1\`@\`%\`'"
+	keyword='IDENTIFIED VIA'
+	for value in ${values:-''}; do
+		printf %s ", ' $keyword mysql_native_password USING ', QUOTE(PASSWORD(x'$value'))"
+		keyword=OR
 	done
 	printf %s ", ' ACCOUNT UNLOCK'); "
 }

@@ -58,7 +58,7 @@ check_version
 (
 	umask 077
 	statement >/tmp/orch-init.sql
-	printf %s "$other_passwords" >/tmp/orch-applied-passwords # for health.sh
+	printf %s "$listed_passwords" >/tmp/orch-applied-passwords # for reload.sh
 )
 
 # Only init scripts need root's password.
