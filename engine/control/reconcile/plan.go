@@ -119,6 +119,7 @@ type service struct {
 	paused       lazy[state.Pause]             // pause
 	listener     lazy[*api.Task]               // exampleFor
 	troubleEnd   lazy[time.Time]               // isOverdue
+	databases    lazy[[]*api.Service]          // passwordWait
 	anyServes    lazy[bool]                    // hasServingTask
 }
 

@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 	"orch/engine/state/presence"
 	"orch/internal/span"
 )
@@ -33,7 +34,8 @@ type Reload struct {
 	next     []*api.Task   // the tasks to ask now
 }
 
-// Reloading returns the progress of a service's reload. Tasks on absent nodes are not waited for.
+// Reloading returns the progress of a service's reload. Tasks on absent nodes are not waited for, unless they are of a
+// database with a new password: once a release has succeeded, clients count on that to be accepted.
 func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	target, isProven := v.Revision(svc, svc.Version)
 	if target == nil {
@@ -48,6 +50,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 		return state.CompareSlots(a.SlotId, b.SlotId)
 	})
 	need := needOfReload(v, svc, tasks)
+	awaitsAbsent := !isProven && AcceptsOtherPasswords(svc.Spec.Task)
 	var queued []*api.Task // they wait for their batch
 	live := 0
 	for _, t := range tasks {
@@ -59,7 +62,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 			continue
 		}
 		live++
-		if t.NodeId != "" && presence.Check(v, t.NodeId, need) != nil {
+		if t.NodeId != "" && !awaitsAbsent && presence.Check(v, t.NodeId, need) != nil {
 			continue
 		}
 		switch {
@@ -75,6 +78,14 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	if r.isBatchDone() {
 		size, _ := spec.BatchSize(svc.Spec.Update.GetParallelism(), live) // it was validated
 		r.next = queued[:min(len(queued), max(size, 1))]
+	}
+	if len(r.next) > 0 && !isProven {
+		client := spec.Revised(svc.Spec.Task, target)
+		if why := whyPasswordIsEarly(v, passwordServers(v, svc.Stack), client); why != nil {
+			r.next = nil
+			r.Waits = phrase.Text(why)
+			r.Wake = span.Earlier(r.Wake, now.Add(passwordWaitInterval))
+		}
 	}
 	if r.Waits == "" && len(r.next) > 0 {
 		r.Waits = fmt.Sprintf("waiting until %s has reloaded its files", r.next[0].Id)

@@ -42,6 +42,9 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 			return s.dependencyWait(t, d, why)
 		}
 	}
+	if wait := s.passwordWait(t); wait != nil {
+		return wait
+	}
 	// With `near`, the task can only be placed once the slot that it follows has a node.
 	if why := s.whyNoAnchor(slot); why != nil {
 		return s.newWait(why)

@@ -38,6 +38,8 @@ var (
 	TurnSkipped     = with2[uint64, *api.Phrase]("skipped_in_release", "release %s skipped it: %s")
 	TurnMissed      = with2[uint64, string]("release_ended_before_turn", "release %s ended (%s) before its turn")
 
+	AwaitsPassword = with2[string, string]("awaits_password", "waiting until %s accepts the new value of secret %q")
+
 	AwaitsAnchorTask = with1[string]("awaits_task_of", "waiting until %s has a task")
 	AwaitsAnchorNode = with1[string]("awaits_node_of", "waiting until %s has a node")
 	StaysWithVolume  = with2[string, *api.Phrase]("stays_with_volume", "%[2]s, but its volume %[1]q is here")
