@@ -17,6 +17,7 @@ import (
 	"orch/engine/control/reconcile"
 	"orch/engine/dispatch"
 	"orch/engine/simulate"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/playbooks/eval"
 )
@@ -139,7 +140,6 @@ func TestMariaDBAcceptsOldPasswordsWhileClientsNeedThem(t *testing.T) {
 
 	require.Equal(t, api.OutcomeSucceeded, c.rotate("two"))
 	require.Equal(t, []string{"two"}, c.passwords("db"))
-	require.Equal(t, "shop/db.1#2", c.world.State.View().TasksOf("shop/db")[1].Id, "it has only restarted once")
 	require.Empty(t, c.deployment("two", "").Changes)
 
 	// The release fails when no task has the old password any more, and web goes back before db. A server needs some
@@ -166,6 +166,7 @@ func TestMariaDBAcceptsOldPasswordsWhileClientsNeedThem(t *testing.T) {
 	c.world.EndHold(lingering)
 	require.NoError(t, c.world.Advance(4*time.Minute))
 	require.Equal(t, []string{"five"}, c.passwords("db"))
+	c.requireNoRestart()
 
 	require.NoError(t, c.world.SetStack("shop", api.StackStop))
 	require.NoError(t, c.world.Advance(time.Minute))
@@ -185,6 +186,7 @@ func TestMariaDBOfAnEarlierReleaseNeedsItsNewScriptsForARotation(t *testing.T) {
 	c.bundle = &api.Bundle{Root: current.Root, Files: slices.DeleteFunc(slices.Clone(current.Files), isNew)}
 	c.bundle.Hash = eval.BundleHash(c.bundle)
 	c.release(c.deployment("one", ""))
+	earlier := c.bundle
 	c.bundle = current
 	require.Empty(t, c.deployment("one", "").Changes)
 
@@ -195,6 +197,24 @@ func TestMariaDBOfAnEarlierReleaseNeedsItsNewScriptsForARotation(t *testing.T) {
 	c.release(c.deployment("one", "", "db"))
 	c.forbidLockouts()
 	require.Equal(t, api.OutcomeSucceeded, c.rotate("two"))
+	require.Equal(t, "shop/db.1#2", state.Latest(c.world.State.View().TasksOf("shop/db")).Id, "only for the scripts")
+
+	c.bundle = earlier
+	require.Empty(t, c.deployment("two", "").Changes, "an older command doesn't take the reloads back")
+}
+
+// An earlier engine may have deployed the current library, whose server then restarts for a new password.
+func TestMariaDBKeepsRunningUntilItIsRefreshedForReloads(t *testing.T) {
+	c := newPasswordCluster(t, mariaDBCall)
+	d := c.deployment("one", "")
+	spec.Find(d.Release.Spec.Services, "db").Task.Secrets[0].OnChange = ""
+	c.release(d)
+	require.Empty(t, c.deployment("one", "").Changes)
+	require.NotEmpty(t, c.deployment("one", "", "db").Changes)
+
+	c.forbidLockouts()
+	require.Equal(t, api.OutcomeSucceeded, c.rotate("two"))
+	require.Equal(t, []string{"two"}, c.passwords("db"))
 }
 
 func TestARotationThatLocksTheClientsOfPostgresOutIsRefused(t *testing.T) {

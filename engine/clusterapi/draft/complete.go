@@ -193,6 +193,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
 	// The modes come first. Until they are settled, an unchanged task with a secret file seems to have a new version.
 	secretsWithoutMode := b.keepSecretModes(ctx, v, old, d)
+	d.reloadLibraryPasswords() // likewise for a server that reloads them
 	if err := b.settleImages(ctx, v, old, d); err != nil {
 		return err
 	}

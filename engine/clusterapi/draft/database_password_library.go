@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/spec"
@@ -12,8 +14,8 @@ import (
 	"orch/internal/prose"
 )
 
-// postgres() and mariadb() set their passwords at each start, and so before their clients are replaced. mariadb() also
-// accepts the old ones for that time (reconcile/passwords.go). PostgreSQL has only one password for each role.
+// postgres() and mariadb() set their passwords at each start. mariadb() also reloads them, and accepts the old ones
+// until its clients are replaced (reconcile/passwords.go). PostgreSQL has only one password for each role.
 
 func hasLibraryScripts(svc *api.ServiceSpec) bool {
 	return slices.ContainsFunc(svc.Task.Configs, func(f *api.FileRef) bool {
@@ -31,6 +33,33 @@ func libraryPasswords(svc *api.ServiceSpec) []*api.FileRef {
 	logins := env["POSTGRES_PASSWORD_FILE"] + " " + env["ORCH_PG_DATABASES"] + " " + env["ORCH_MARIADB_LOGINS"]
 	words := strings.Fields(strings.ReplaceAll(logins, ":", " "))
 	return filter(svc.Task.Secrets, func(f *api.FileRef) bool { return slices.Contains(words, f.Path) })
+}
+
+// reloadLibraryPasswords gives the passwords of a playbook's mariadb() an on_change. The library can't do that: a
+// password may be the playbook's own secret, and an older engine would restart the server for the change.
+func (d *Draft) reloadLibraryPasswords() {
+	if !d.isFromPlaybook() {
+		return // any other draft keeps the tasks of an earlier release
+	}
+	for _, svc := range d.Release.Spec.Services {
+		if !reconcile.AcceptsOtherPasswords(svc.Task) {
+			continue
+		}
+		svc.Task = proto.CloneOf(svc.Task) // clients may share its FileRefs
+		for _, password := range libraryPasswords(svc) {
+			password.OnChange = api.OnChangeFile
+		}
+	}
+}
+
+// keepPasswordReloads gives the passwords of t their deployed on_change, which only changes along with the scripts.
+func keepPasswordReloads(deployed, t *api.TaskSpec) {
+	if !reconcile.AcceptsOtherPasswords(deployed) && !reconcile.AcceptsOtherPasswords(t) {
+		return
+	}
+	for _, password := range libraryPasswords(&api.ServiceSpec{Task: t}) {
+		password.OnChange = fileAt(deployed.Secrets, password.Path).GetOnChange()
+	}
 }
 
 // findLibraryLockouts describes each password that a server of the library would stop accepting while clients have it.

@@ -106,6 +106,7 @@ func (s scriptFolder) withDeployedScripts(deployed, t *api.TaskSpec) *api.TaskSp
 	if s.decidesLiveness(deployed) && s.decidesLiveness(t) {
 		t.Liveness = deployed.Liveness
 	}
+	keepPasswordReloads(deployed, t)
 	// A tag that runs without a digest gets one when its tasks are replaced. If only the new scripts have caused
 	// that, the digest must not replace the tasks either.
 	if deployed.Image == spec.WithoutDigest(t.Image) && t.Pull != api.PullAlways {
