@@ -152,7 +152,7 @@ func (f *fake) run(t *task.Task) (task.Observed, error) {
 	}
 	th.seen.Phase, th.seen.StartedAt = task.Running, time.Now()
 	th.seen.RuntimeID, th.seen.Address, th.seen.Health = "rt-"+t.ID, "10.0.0.1", f.health
-	th.seen.Processes = task.Processes{PID: len(t.ID), Cgroup: t.ID}
+	th.seen.Processes = task.Processes{PID: len(t.ID), Cgroup: t.ID, Network: true}
 	if f.exits {
 		th.seen.Phase, th.seen.ExitCode = task.Exited, 1
 	}

@@ -49,7 +49,8 @@ func portsOf(as *api.Assignment) taskPorts {
 func (a *actor) watchesPorts(seen task.Observed) bool {
 	hasCheck := a.t.Spec.GetHealth() != nil || a.t.Readiness(seen) != nil
 	canSeeSockets := a.w.Listeners != nil && seen.Processes.PID > 0
-	return !hasCheck && canSeeSockets && len(a.ports.declared) > 0
+	hasOwnNetwork := seen.Processes.Network && !a.w.isInner()
+	return !hasCheck && canSeeSockets && (len(a.ports.declared) > 0 || hasOwnNetwork)
 }
 
 // watchPorts reports a task's open ports, and makes it ready once it has the awaited ones. It returns when there is
@@ -71,21 +72,30 @@ func (a *actor) watchPorts(ctx context.Context, seen task.Observed) {
 		}
 		isReady := a.reportPorts(open, missing)
 		age := time.Since(seen.StartedAt)
-		if isReady && (len(open) == len(a.ports.declared) || age >= startupTime) {
+		hasAll := len(open) > 0 && !slices.ContainsFunc(a.ports.declared, func(port uint32) bool { return !isOpen(port) })
+		if isReady && (hasAll || age >= startupTime) {
 			return
 		}
-		if !wake.Sleep(ctx, min(max(age/8, minPortPause), maxPortPause)) {
+		pause := min(max(age/8, minPortPause), maxPortPause)
+		if isReady && len(a.ports.declared) == 0 {
+			pause = max(age, time.Second) // most such tasks never listen, and each look walks all of the host's sockets
+		}
+		if !wake.Sleep(ctx, pause) {
 			return
 		}
 	}
 }
 
-// openPorts returns the declared ports on which a task accepts connections from its node.
+// openPorts returns the declared ports on which a task accepts connections from its node, and api.AnyPort if it does on
+// any port of its own network.
 func (a *actor) openPorts(seen task.Observed) (open []uint32) {
 	for _, at := range a.w.Listeners(seen.Processes) {
 		isReachable := at.Addr().IsUnspecified() || at.Addr().Unmap().String() == seen.Address
 		if isReachable && slices.Contains(a.ports.declared, uint32(at.Port())) {
 			open = append(open, uint32(at.Port()))
+		}
+		if isReachable && seen.Processes.Network {
+			open = append(open, api.AnyPort)
 		}
 	}
 	slices.Sort(open)
@@ -111,6 +121,9 @@ func (a *actor) reportPorts(open, missing []uint32) (isReady bool) {
 }
 
 func notListening(ports []uint32) string {
+	if slices.Contains(ports, api.AnyPort) {
+		return "it doesn't listen on any port yet"
+	}
 	var numbers []string
 	for _, port := range ports {
 		numbers = append(numbers, strconv.Itoa(int(port)))

@@ -34,7 +34,7 @@ func TestFirstTaskIsReadyAtOnceAndReportsItsPorts(t *testing.T) {
 		r.settle(10 * time.Minute)
 		r.listen("[::]:80", "0.0.0.0:9229") // a debugger is attached
 		r.settle(time.Minute)
-		require.Equal(t, []uint32{80}, r.known["a"].OpenPorts)
+		require.Equal(t, []uint32{api.AnyPort, 80}, r.known["a"].OpenPorts)
 	})
 }
 
@@ -47,6 +47,19 @@ func TestSuccessorIsReadyOnceItListens(t *testing.T) {
 		r.listen("10.0.0.1:80")
 		r.settle(2 * time.Second)
 		r.want("a", up, true, "")
+	})
+}
+
+func TestSuccessorWithoutDeclaredPortsIsReadyOnceItListensOnAny(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.listen("127.0.0.1:80")
+		r.assign(true, as("a", func(a *api.Assignment) { a.AwaitedPorts = []uint32{api.AnyPort} }))
+		r.settle(time.Hour)
+		r.want("a", starting, false, "it doesn't listen on any port yet")
+		r.listen("0.0.0.0:4000")
+		r.settle(2 * time.Second)
+		r.want("a", up, true, "")
+		require.Equal(t, []uint32{api.AnyPort}, r.known["a"].OpenPorts)
 	})
 }
 

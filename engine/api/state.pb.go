@@ -2258,7 +2258,9 @@ type Release struct {
 	Refresh     *Refresh      `protobuf:"bytes,23,opt,name=refresh,proto3" json:"refresh,omitempty"`                             // set if it only installs newer images
 	StartsStack bool          `protobuf:"varint,24,opt,name=starts_stack,json=startsStack,proto3" json:"starts_stack,omitempty"` // the stack was stopped, and this release has started it
 	// Names of volumes that a writer's new image may convert. Rollouts copy them first, as if their policies said so.
-	Snapshots     []string `protobuf:"bytes,25,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	Snapshots []string `protobuf:"bytes,25,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	// Its operator has accepted the loss of what tasks write to the configs that it replaces.
+	DropsFiles    bool `protobuf:"varint,26,opt,name=drops_files,json=dropsFiles,proto3" json:"drops_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2466,6 +2468,13 @@ func (x *Release) GetSnapshots() []string {
 		return x.Snapshots
 	}
 	return nil
+}
+
+func (x *Release) GetDropsFiles() bool {
+	if x != nil {
+		return x.DropsFiles
+	}
+	return false
 }
 
 // Checkout is where a playbook was deployed from, according to the client. It tells the next version of a project from
@@ -4418,7 +4427,8 @@ type TaskStatus struct {
 	IgnoredStopSignal bool `protobuf:"varint,29,opt,name=ignored_stop_signal,json=ignoredStopSignal,proto3" json:"ignored_stop_signal,omitempty"`
 	// Set while it waits for a folder of its node that it only reads, as `message` says: the time when that began.
 	FolderMissingSince *timestamppb.Timestamp `protobuf:"bytes,30,opt,name=folder_missing_since,json=folderMissingSince,proto3" json:"folder_missing_since,omitempty"`
-	// The declared TCP ports that a task without a health check has opened while it started, sorted.
+	// The declared TCP ports that a task without a health check has opened while it started, sorted. 0 stands for any
+	// port of its own network, declared or not.
 	OpenPorts []uint32 `protobuf:"varint,31,rep,packed,name=open_ports,json=openPorts,proto3" json:"open_ports,omitempty"`
 	// The paths of the writable configs that it, or an earlier task of its slot, has changed.
 	WrittenFiles  []string `protobuf:"bytes,32,rep,name=written_files,json=writtenFiles,proto3" json:"written_files,omitempty"`
@@ -7471,7 +7481,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\fself_healing\x18\v \x01(\bB\x04\x88\xb5\x18\x0fR\vselfHealing\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xab\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd2\b\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -7502,7 +7512,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\bcheckout\x18\x16 \x01(\v2\x11.orch.v1.CheckoutB\x04\x88\xb5\x18\x0eR\bcheckout\x120\n" +
 	"\arefresh\x18\x17 \x01(\v2\x10.orch.v1.RefreshB\x04\x88\xb5\x18\x0eR\arefresh\x12'\n" +
 	"\fstarts_stack\x18\x18 \x01(\bB\x04\x88\xb5\x18\x0fR\vstartsStack\x12\"\n" +
-	"\tsnapshots\x18\x19 \x03(\tB\x04\x88\xb5\x18\x0fR\tsnapshots\x1a:\n" +
+	"\tsnapshots\x18\x19 \x03(\tB\x04\x88\xb5\x18\x0fR\tsnapshots\x12%\n" +
+	"\vdrops_files\x18\x1a \x01(\bB\x04\x88\xb5\x18\x0fR\n" +
+	"dropsFiles\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x90\x02\n" +

@@ -94,6 +94,7 @@ func (s *Server) previewOrRollBack(
 	ctx context.Context, d *draft.Draft, dryRun bool, accepted []string,
 ) (*connect.Response[api.ApplyResponse], error) {
 	v := s.Store.View()
+	d.Accept(v, accepted)
 	risks := d.Risks(v, d.DetachedFiles(v), accepted)
 	if dryRun {
 		d.WarnOfRisks(v)

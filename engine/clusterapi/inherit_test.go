@@ -134,6 +134,37 @@ func TestNoCommandDropsAChangedConfigUnasked(t *testing.T) {
 	}
 }
 
+func TestAReleaseFailsIfItsOldTaskChangesTheConfigMeanwhile(t *testing.T) {
+	d := newDesk(t)
+	declare := func(content string) {
+		d.stack = withWritableConfig(content)
+		d.stack.Volumes, d.stack.Services[0].Task.Mounts = nil, nil
+		d.stack.Services[0].Update = &api.RolloutPolicy{
+			Order: api.OrderStartFirst, Parallelism: "1", OnFailure: api.OnFailureRollback,
+		}
+	}
+	declare("light")
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.Advance(time.Minute))
+	old := d.newestTask()
+
+	declare("dark")
+	d.world.Hold("s/db.1#2", api.TaskState_TASK_STATE_RUNNING)
+	d.apply(&api.ApplyRequest{})
+	require.NoError(t, d.world.Report(old.Id, func(s *api.TaskStatus) { s.WrittenFiles = []string{"/c"} }))
+	d.world.EndHold("s/db.1#2")
+	require.NoError(t, d.world.Advance(time.Minute))
+	require.Equal(t, api.OutcomeRolledBack, d.View().Release("s", 2).Outcome)
+
+	declare("dark")
+	d.world.Hold("s/db.1", api.TaskState_TASK_STATE_COMPLETE)
+	d.apply(&api.ApplyRequest{Accept: []string{api.RiskEmptyData}})
+	require.True(t, d.newestTask().Hold, "a known writer stops first")
+	d.world.EndHold("s/db.1")
+	require.NoError(t, d.world.Advance(time.Minute))
+	require.Equal(t, api.OutcomeSucceeded, d.View().Release("s", 3).Outcome)
+}
+
 func TestChangesToAWritableConfigAreKept(t *testing.T) {
 	d := newDesk(t)
 	deploy := func(content string, accept ...string) error {

@@ -37,7 +37,10 @@ func TestAServiceStartsFirstOnceItsTasksHaveClients(t *testing.T) {
 
 	isChanged, _ = d.deployWithoutPorts("web:2", true)
 	require.False(t, isChanged)
-	_, order = d.deployWithoutPorts("web:3", false)
+	d.hasClients = false
+	_, order = d.deployWithoutPorts("web:3", true)
+	require.Equal(t, api.OrderStartFirst, order, "its clients may only call now and then")
+	_, order = d.deployWithoutPorts("web:4", false)
 	require.Equal(t, api.OrderStopFirst, order, "the playbook has chosen it")
 }
 

@@ -13,13 +13,11 @@ import (
 	"orch/internal/prose"
 )
 
-// settleRisks returns the risks of a draft that aren't accepted. If no-snapshot is, the draft takes no default ones.
+// settleRisks accepts some of a draft's risks, and returns the others.
 func (s *Server) settleRisks(
 	ctx context.Context, d *draft.Draft, detached []*api.DetachedData, accepted []string,
 ) []*api.Risk {
-	if slices.Contains(accepted, api.RiskNoSnapshot) {
-		d.Release.Snapshots = nil
-	}
+	d.Accept(s.Store.View(), accepted)
 	return append(d.Risks(s.Store.View(), detached, accepted), s.snapshotRisks(ctx, d)...)
 }
 

@@ -48,7 +48,7 @@ func shallowRelease(r *api.Release) *api.Release {
 		EndedAt: r.EndedAt, Steps: slices.Clone(r.Steps), Repeats: r.Repeats, Origins: r.Origins,
 		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo,
 		Source: r.Source, Pace: r.Pace, Regressions: r.Regressions, Checkout: r.Checkout, Refresh: r.Refresh,
-		StartsStack: r.StartsStack, Snapshots: r.Snapshots,
+		StartsStack: r.StartsStack, Snapshots: r.Snapshots, DropsFiles: r.DropsFiles,
 	}
 }
 

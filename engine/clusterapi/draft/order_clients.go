@@ -20,6 +20,8 @@ const (
 	observesClients = 15
 	// clientsTimeout is how long nodes may take to say whether their tasks have clients.
 	clientsTimeout = 5 * time.Second
+	// clientsReturnWithin is how long a service keeps counting as one with clients, although none has called.
+	clientsReturnWithin = time.Hour
 	// maxAskedTasks is enough, because a service's clients spread over its tasks.
 	maxAskedTasks = 5
 )
@@ -70,10 +72,18 @@ func (b *Builder) orderByClients(
 		}
 		return orderChoice{order: api.OrderStopFirst, keepsMark: running.Update.GetOrder() != api.OrderStopFirst}
 	}
-	if b.hasClients(ctx, v, spec.ServiceID(stack, svc.Name)) {
+	service := spec.ServiceID(stack, svc.Name)
+	if hadClientsLately(v.Service(service), time.Now()) || b.hasClients(ctx, v, service) {
 		return orderChoice{order: api.OrderStartFirst, keepsMark: true}
 	}
 	return orderChoice{order: api.OrderStopFirst, keepsMark: true}
+}
+
+// hadClientsLately reports whether the tasks before a service's present ones had clients, who may not have called since.
+func hadClientsLately(svc *api.Service, now time.Time) bool {
+	update := svc.GetSpec().GetUpdate()
+	hadClients := update.GetOverlapIfServing() && update.Order == api.OrderStartFirst
+	return hadClients && now.Sub(svc.UpdatedAt.AsTime()) < clientsReturnWithin
 }
 
 // hasClients reports whether a node says that a task of a service has accepted a connection.

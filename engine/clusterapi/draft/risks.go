@@ -16,6 +16,18 @@ var RiskNames = []string{
 	api.RiskOtherProject, api.RiskOtherEnv, api.RiskSecondStack,
 }
 
+// recordsDroppedFiles is the command set since which a release can have DropsFiles.
+const recordsDroppedFiles = 15
+
+// Accept tells a draft's rollouts about the risks that its operator takes.
+func (d *Draft) Accept(v state.View, accepted []string) {
+	if slices.Contains(accepted, api.RiskNoSnapshot) {
+		d.Release.Snapshots = nil
+	}
+	canRecord := v.Cluster().GetVersion() >= recordsDroppedFiles
+	d.Release.DropsFiles = canRecord && slices.Contains(accepted, api.RiskEmptyData)
+}
+
 // Risks returns the harms that a draft may do, except for the accepted ones. detached is the data that its services
 // would no longer have.
 func (d *Draft) Risks(v state.View, detached []*api.DetachedData, accepted []string) []*api.Risk {

@@ -10,9 +10,13 @@ import (
 // Without a health check, a task that joins or replaces others is only ready once it listens where they do. Declaring a
 // port isn't enough to be held to it, because some only open on demand, such as a debugger's.
 
-// awaitedPorts returns the routed and published ports that the next task of a slot has to open.
+// awaitedPorts returns the routed and published ports that the next task of a slot has to open. If there are none, its
+// clients are other services, and may move to another port with the same release. So any port will do.
 func (s *service) awaitedPorts(slot *api.Slot) (awaited []uint32) {
 	served := api.ServedPorts(s.svc.Spec.Ports, s.svc.Spec.Routes)
+	if len(served) == 0 && s.svc.Spec.Update.GetOrder() == api.OrderStartFirst {
+		served = []uint32{api.AnyPort}
+	}
 	if len(served) == 0 || !s.view.Stack(s.svc.Stack).GetSelfHealing() {
 		return nil
 	}

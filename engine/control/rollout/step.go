@@ -44,7 +44,7 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 		s.expire()
 		return s.out, time.Time{}
 	}
-	if s.abortIfSnapshotFailed() {
+	if s.abortIfSnapshotFailed() || s.abortIfFileIsWritten() {
 		return s.out, time.Time{}
 	}
 	if open := s.openOp(); open != nil {
