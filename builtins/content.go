@@ -220,9 +220,9 @@ var configFunc = &Func{
 		{Name: "folders", Kind: list(textKind), Default: "[]",
 			Doc: "Subfolders of dir that exist even without files. For a whole folder or the files of a volume."},
 		{Name: "private", Kind: boolKind, Default: "None",
-			Doc: "Whether to withhold the content from plans, and from operators who may not deploy the stack. None " +
-				"withholds the files that seem to hold credentials. A file with one of the stack's secrets in it is " +
-				"always withheld. Changing this restarts no task."},
+			Doc: "None lets only those who may deploy the stack read the content. False lets every operator read it, " +
+				"and True also keeps it out of plans on a terminal. A file with one of the stack's secrets in it " +
+				"counts as True. Changing this restarts no task."},
 	},
 	Example: `config(
     "app.conf",

@@ -39,7 +39,7 @@ func (e *Engine) localServices(operators *clusterapi.Server) http.Handler {
 	mux.Handle(apiconnect.NewImageServiceHandler(e.images, apiconnect.Uncompressed(), limited))
 	mux.Handle(apiconnect.NewClusterServiceHandler(operators,
 		fastGzip(), connect.WithCompressMinBytes(packed.Least), audited, limited,
-		connect.WithInterceptors(clusterapi.ResolveVolumes(e.store.View)),
+		connect.WithInterceptors(clusterapi.Private{Server: operators}, clusterapi.ResolveVolumes(e.store.View)),
 		connect.WithInterceptors(clusterapi.Worded{}, clusterapi.NameEngines(e.store.View))))
 	return mux
 }

@@ -1,6 +1,10 @@
 package task
 
-import "unicode/utf8"
+import (
+	"unicode/utf8"
+
+	"orch/internal/conceal"
+)
 
 // MaxOutput is how many bytes are kept of a command's output.
 const MaxOutput = 16 << 10
@@ -41,10 +45,10 @@ func (t *Tail) String() string {
 	if !t.cut {
 		return string(t.kept)
 	}
-	text := t.kept[len(Ellipsis):]
+	text := t.kept[len(conceal.Ellipsis):]
 	// The cut may have split a character. Binary output loses no more than the rest of one.
 	for i := 0; i < utf8.UTFMax-1 && !utf8.RuneStart(text[0]); i++ {
 		text = text[1:]
 	}
-	return Ellipsis + string(text)
+	return conceal.Ellipsis + string(text)
 }

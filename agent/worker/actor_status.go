@@ -11,6 +11,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/conceal"
 )
 
 // update changes the status and, if it differs from the last one, reports it. change is called with a.mu held. The
@@ -149,7 +150,7 @@ func withLastWords(how string, lines []task.Line, seen task.Observed) (message s
 	}
 	reason = strings.ToValidUTF8(reason, "?")
 	if len(reason) > maxReason {
-		reason = strings.ToValidUTF8(reason[:maxReason], "") + task.Ellipsis // the cut may have split a character
+		reason = strings.ToValidUTF8(reason[:maxReason], "") + conceal.Ellipsis // the cut may have split a character
 		hasMoreOutput = true
 	}
 	if seen.Error != "" { // the runtime knows the cause, such as out of memory

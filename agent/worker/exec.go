@@ -64,14 +64,8 @@ func (a *actor) outputOf(ctx context.Context, argv []string, limit time.Duration
 	return exit, out.String(), err
 }
 
-// concealResult returns the result of a command without the task's secrets. The output of a success keeps the ordinary
-// values of env files, such as a version that a strategy compares.
+// concealResult returns the result of a command without the task's secrets.
 func (a *actor) concealResult(exit int, output string, err error) (int, string, error) {
-	if exit == 0 && err == nil { // the output is no message, but a result that a strategy may read
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return 0, a.secrets.ConcealSecrets(output), nil
-	}
 	if err != nil {
 		err = concealedError{err, a.conceal(err.Error())}
 	}

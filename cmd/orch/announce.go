@@ -86,8 +86,7 @@ var announcers = []struct {
 	}},
 }
 
-// announce is the root's PersistentPreRun. A command without an entry in announcers counts as one that changes the
-// cluster.
+// announce runs before each command. One without an entry in announcers counts as a change to the cluster.
 func announce(cmd *cobra.Command, args []string) {
 	if cmd.HasSubCommands() {
 		return // a group only prints its help or an error

@@ -22,7 +22,11 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use: "orch", Short: "orch runs services from Starlark playbooks", Long: rootHelp,
 		SilenceUsage: true, SilenceErrors: true, Version: cli.Version,
-		Args: cobra.ArbitraryArgs, RunE: cli.Group, PersistentPreRun: announce,
+		Args: cobra.ArbitraryArgs, RunE: cli.Group,
+		PersistentPreRun: func(cmd *cobra.Command, args []string) {
+			hideValuesFromLogs(cmd)
+			announce(cmd, args)
+		},
 	}
 	root.SetFlagErrorFunc(cli.FlagError)
 	setHelp(root)
@@ -43,6 +47,7 @@ func newRoot() *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
+	addShowValuesFlags(root)
 	root.AddCommand(versionCommand(), swarmCommand(), manCommand())
 	clients.AddContextFlag(root)
 	for _, c := range root.Commands() {

@@ -14,7 +14,7 @@ import (
 
 // ListConfigs returns the configs of a stack, or of all, with the services that use them.
 func (s *Server) ListConfigs(
-	ctx context.Context, r *connect.Request[api.ListConfigsRequest],
+	_ context.Context, r *connect.Request[api.ListConfigsRequest],
 ) (*connect.Response[api.ListConfigsResponse], error) {
 	v, out := s.Store.View(), &api.ListConfigsResponse{}
 	if name := r.Msg.Stack; name != "" && v.Stack(name) == nil {
@@ -24,8 +24,7 @@ func (s *Server) ListConfigs(
 		if st.Removed || !matchesFilter(r.Msg.Stack, st.Name) {
 			continue
 		}
-		// This is the spec that the stack runs now, without the contents that the caller may not read.
-		stack := s.privateConfigs(ctx, v, st.Name).Conceal(draft.Effective(v, st))
+		stack := draft.Effective(v, st) // what it runs now
 		for _, c := range stack.GetConfigs() {
 			out.Configs = append(out.Configs, configStatus(v, stack, c))
 		}

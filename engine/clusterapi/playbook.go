@@ -8,6 +8,8 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/security/ca"
+	"orch/engine/security/registry"
 )
 
 // GetPlaybook returns the sources of a release and, for the newest one, what operators have changed since the stack was
@@ -35,8 +37,9 @@ func (s *Server) GetPlaybook(
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf(
 			"the sources of release %d of stack %q are no longer kept", out.Release, name))
 	}
-	if err := s.mayReadSources(ctx, v, release, out.Bundle); err != nil {
-		return nil, err
+	if !registry.CanDeploy(v, ca.From(ctx), name) {
+		return nil, connect.NewError(connect.CodePermissionDenied, fmt.Errorf("only operators who may deploy stack %q "+
+			"can read its playbook: ask one of them, or run `orch service inspect` to see what the stack runs", name))
 	}
 	out.ParamsJson = release.ParamsJson
 	return connect.NewResponse(out), nil

@@ -9,7 +9,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
-	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
@@ -32,10 +31,6 @@ func (s *Server) Plan(
 	plan.Warnings = append(plan.Warnings, s.noteDefaultBackups(ctx, d)...)
 	plan.Reaches = changedReaches(s.Store.View(), d)
 	plan.Detached = s.findDetachedData(ctx, d, withSizes)
-	// Some operators can see this stack without being allowed to deploy it, so say which configs they could read.
-	if access.HasViewers(s.Store.View(), plan.Stack) {
-		plan.ReadableConfigs = d.ReadableConfigs()
-	}
 	return connect.NewResponse(&api.PlanResponse{Plan: plan}), nil
 }
 

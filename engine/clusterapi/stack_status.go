@@ -60,22 +60,17 @@ func (s *Server) stackStatuses(only string) []*api.StackStatus {
 
 // ListReleases returns a stack's releases, newest first.
 func (s *Server) ListReleases(
-	ctx context.Context, r *connect.Request[api.ListReleasesRequest],
+	_ context.Context, r *connect.Request[api.ListReleasesRequest],
 ) (*connect.Response[api.ListReleasesResponse], error) {
 	v := s.Store.View()
 	if v.Stack(r.Msg.Stack) == nil {
 		return nil, notFound(v, "stack", r.Msg.Stack)
 	}
 	out := &api.ListReleasesResponse{}
-	all, private := v.Releases(r.Msg.Stack), s.privateConfigs(ctx, v, r.Msg.Stack)
-	for _, release := range slices.Backward(all) {
+	for _, release := range slices.Backward(v.Releases(r.Msg.Stack)) {
 		if why := describeHaltedRollouts(v, release); why != "" {
 			release = proto.CloneOf(release)
 			release.Reason, release.ReasonPhrase = why, nil
-		}
-		if shown := private.Conceal(release.Spec); shown != release.Spec { // it is a copy if anything was concealed
-			release = proto.CloneOf(release)
-			release.Spec = shown
 		}
 		out.Releases = append(out.Releases, release)
 	}

@@ -99,7 +99,7 @@ func (s *Server) connectToTask(
 	})
 	if isNewEvent { // events are only in memory, and the engine's log outlives them
 		s.Logger.Info("an operator has entered a task", "operator", by, "task", t.Id, "node", n.GetName(),
-			"for", m.Purpose)
+			"for", briefPurposeOf(m))
 	}
 	task := v.Version(t.ServiceId, t.Version).GetTask() // nil for a new console, which v doesn't have yet
 	return connect.NewResponse(&api.OpenTunnelResponse{

@@ -73,7 +73,7 @@ func (b builder) renderConfigs(
 		text := api.FillSecrets(names.Fill(string(c.Content)), secretValues)
 		files = append(files, &api.TaskFile{
 			Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
-			Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder, Private: c.Private,
+			Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder,
 		})
 	}
 	return files

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"cmp"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -13,8 +12,8 @@ import (
 // services and jobs, networks, volumes, secrets, configs; within a kind by name, with deletions last. The effect is
 // "rollout" if tasks are replaced, "start" and "stop" if tasks are added or removed, "reload" if they reload files,
 // "in-place" if they don't notice, and "keeps-value" if a secret won't get the length that it now has. The content of
-// private configs is withheld. Changes doesn't know the values of secrets, so it misses configs that are only private
-// because they contain one.
+// configs with private = True is withheld. Changes doesn't know the values of secrets, so it misses the other
+// sensitive ones.
 func Changes(old, new *api.StackSpec) []*api.Change {
 	old = cmp.Or(old, &api.StackSpec{})
 	var all []*api.Change
@@ -30,12 +29,7 @@ func Changes(old, new *api.StackSpec) []*api.Change {
 	all = append(all, objectChanges(old.Volumes, new.Volumes, "volume")...)
 	all = append(all, secretChanges(old.Secrets, new.Secrets)...)
 	configs := objectChanges(old.Configs, new.Configs, "config")
-	// Only an update shows a config's content. The search for private configs reads every file, so it is skipped
-	// otherwise.
-	showsContent := slices.ContainsFunc(configs, func(c *api.Change) bool { return c.Action == api.ChangeUpdate })
-	if showsContent {
-		NewPrivate().Add(old).Add(new).ConcealChanges(configs, old, new)
-	}
+	WithholdSensitive(configs, old, new, nil)
 	return append(all, configs...)
 }
 

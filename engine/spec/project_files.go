@@ -30,7 +30,6 @@ func WithFileContents(stack *api.StackSpec, vol *api.VolumeSpec) *api.VolumeSpec
 	for _, f := range vol.Files {
 		if config := Find(stack.Configs, f.Name); config != nil {
 			f.Content = config.Content
-			f.Private = config.Private
 		}
 	}
 	return vol

@@ -167,8 +167,9 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/security/access", "engine/security/ca",
 		"engine/security/seal", "internal/dockerlogin",
 	},
-	"engine/security/seal": {},
-	"engine/security/sops": {"engine/security/seal"},
+	"engine/security/redact": {"engine/api", "engine/spec", "engine/state"},
+	"engine/security/seal":   {},
+	"engine/security/sops":   {"engine/security/seal"},
 
 	"engine/membership": {
 		"engine/api", "engine/api/apiconnect", "engine/control/loop", "engine/membership/datadir",
@@ -458,7 +459,7 @@ var shared = []string{"internal/wake", "internal/timeline", "internal/post", "in
 
 // basic packages may be imported by all, like the standard library; impureImports has the exceptions.
 var basic = []string{
-	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span", "internal/credential",
+	"internal/bytesize", "internal/htpasswd", "internal/sizelimit", "internal/span", "internal/conceal",
 	"internal/child", "internal/diskspace", "internal/prose", "internal/shellwords", "internal/textfile",
 	"internal/lazyregexp", "internal/thread",
 }
@@ -556,7 +557,8 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"playbooks/compose/traefik":    nil,
 	"builtins/formats":             nil,
 	"internal/textfile":            nil,
-	"internal/credential":          nil,
+	"internal/conceal":             {"net/url"}, // only to unescape
+	"engine/security/redact":       nil,
 	"engine/volume/drain":          nil,
 	"agent/symptom":                nil,
 	"agent/forecast":               nil,

@@ -42,11 +42,7 @@ func (im *importer) envEntries(s *service, site envSite, all []pair) (d dict) {
 			// The name has no value, as in `environment: [DB_HOST]`. It usually becomes a param, a secret or None,
 			// which leaves no literal text for the steps below. As with a param for ${DB_HOST}, a fixed address in its
 			// value is neither replaced nor reported. That holds even if fromShell substitutes the value.
-			value := im.fromShell(s, p)
-			if t, isText := value.(text); isText {
-				im.noteCredential(p, t)
-			}
-			d = append(d, part{key: text(p.name), value: value, at: im.place(p.path)})
+			d = append(d, part{key: text(p.name), value: im.fromShell(s, p), at: im.place(p.path)})
 			continue
 		}
 		value := im.replaceAddresses(p.name, *p.value)
@@ -60,11 +56,9 @@ func (im *importer) envEntries(s *service, site envSite, all []pair) (d dict) {
 	return lastOfEach(d)
 }
 
-// envValue returns the value of a variable with secrets instead of its passwords, and warns of any that remain.
+// envValue returns the value of a variable with secrets instead of its passwords.
 func (im *importer) envValue(site envSite, p pair, value text) text {
-	value = im.hidePasswords(site, value, im.place(p.path))
-	im.noteCredential(p, value)
-	return value
+	return im.hidePasswords(site, value, im.place(p.path))
 }
 
 // envEntry returns the entry for a variable, given its translated value.

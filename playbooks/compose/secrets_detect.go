@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"orch/internal/credential"
 	"orch/internal/lazyregexp"
 )
 
@@ -31,7 +30,7 @@ var boundary = lazyregexp.New(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
 func isSecretName(name string) bool {
 	words := strings.Split(strings.ToUpper(boundary.ReplaceAllString(name, "${1}_${2}")), "_")
 	isWorkingDirectory := words[0] == "PWD" // unlike MYSQL_PWD
-	// A name such as _APP_KEY only gets a note, as a secret would restart the services that are deployed with one.
+	// A name such as _APP_KEY is left out, as a secret would restart the services that are deployed with one.
 	if strings.HasPrefix(name, "_") || isWorkingDirectory {
 		return false
 	}
@@ -39,11 +38,6 @@ func isSecretName(name string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(all, w) })
 	}
 	return has(secretWords) && !has(harmless)
-}
-
-// isUnderscoredSecretName reports whether isSecretName only rejects a name for its leading underscore.
-func isUnderscoredSecretName(name string) bool {
-	return strings.HasPrefix(name, "_") && isSecretName(strings.TrimLeft(name, "_"))
 }
 
 // isPlainValue reports whether a value can't be a secret: a switch, a number of few digits, or a path.
@@ -156,26 +150,4 @@ func (im *importer) hidePasswords(at envSite, value text, place Place) text {
 		s := im.literalSecretAt(at, at.key+"_password", password, place)
 		return before + string(im.secretText(s)) + after
 	}))
-}
-
-// noteCredential warns of a credential that stays in the value of an environment variable. Making it a secret would
-// restart the services of a file that hasn't changed.
-func (im *importer) noteCredential(p pair, value text) {
-	if isBuild(p.path) {
-		return // the arguments of a build can't have secrets
-	}
-	const hidden = "${SECRET}"
-	hasSecretName := isUnderscoredSecretName(p.name)
-	visible := im.vars.replace(value, func(u use, _ string) string {
-		if u.v.secret != nil {
-			return hidden
-		}
-		hasSecretName = hasSecretName || isUnderscoredSecretName(u.v.name)
-		return u.value()
-	})
-	isExposed := hasSecretName && !isPlainValue(visible) && !strings.Contains(visible, hidden)
-	if isExposed || len(credential.Find("", visible)) > 0 {
-		im.note(p.path, "%s seems to contain a password or token, which plans show and viewers can read: to make it "+
-			"a secret, replace it with a variable such as ${APP_PASSWORD}, and set that in .env or your shell", p.name)
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"orch/agent/task"
 	"orch/engine/api"
 	"orch/internal/atomicfile"
+	"orch/internal/conceal"
 )
 
 // Task is the task of a space. Its errors have the end of its output, which may contain secrets.
@@ -211,7 +212,7 @@ func tail(output string) string {
 	for line := range strings.Lines(output) {
 		line = strings.Join(strings.Fields(line), " ")
 		if len(line) > maxTailLine {
-			line = strings.ToValidUTF8(line[:maxTailLine], "") + task.Ellipsis
+			line = strings.ToValidUTF8(line[:maxTailLine], "") + conceal.Ellipsis
 		}
 		if line != "" {
 			lines = append(lines, line)

@@ -41,7 +41,7 @@ func requestOf(ctx context.Context) request { return ctx.Value(requestKey{}).(re
 // handler returns the API, put together as in engine/serve.go.
 func (c *cluster) handler() http.Handler {
 	gate := &audit.Gate{Store: store{c}, Nodes: nodes{c}}
-	_, h := apiconnect.NewClusterServiceHandler(&clusterapi.Server{
+	server := &clusterapi.Server{
 		Store: gate, Nodes: gate, Watch: c.watch, Evaluator: inprocess.Evaluator{}, Strategy: strategies,
 		LogSource: nodes{c}, Key: c.key, History: c.history, Engines: engine{}, Images: layers{}, NodeID: hosts[0],
 		Enroll:     &enroll.Server{Store: gate, Key: c.key, PrepareToLeave: engine{}.PrepareToLeave},
@@ -50,14 +50,19 @@ func (c *cluster) handler() http.Handler {
 		NoteTunnel: func(string) {},
 		Scaling:    new(scaleloop.Loop).Describe,
 		Spans:      nodes{c}.spans,
-	}, apiconnect.Uncompressed(), connect.WithInterceptors(audit.Interceptor{}, clusterapi.Worded{}),
+		Metrics:    func(context.Context) ([]byte, error) { return nil, nil },
+		Standings:  func(state.View, string) []*api.ImageStanding { return nil },
+	}
+	_, h := apiconnect.NewClusterServiceHandler(server, apiconnect.Uncompressed(),
+		connect.WithInterceptors(audit.Interceptor{}, clusterapi.Private{Server: server}, clusterapi.Worded{}),
 		connect.WithInterceptors(clusterapi.ResolveVolumes(store{c}.View)))
 	return h
 }
 
 func (c *cluster) client(operator string) clients.Cluster {
 	if c.clients[operator] == nil {
-		c.clients[operator] = apiconnect.NewClusterServiceClient(connection{c, operator}, "http://cluster.test")
+		c.clients[operator] = apiconnect.NewClusterServiceClient(connection{c, operator}, "http://cluster.test",
+			connect.WithInterceptors(clients.HideValues{}))
 	}
 	return c.clients[operator]
 }

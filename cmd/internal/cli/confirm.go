@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -15,6 +16,12 @@ func Terminal(cmd *cobra.Command) *os.File {
 		return in
 	}
 	return nil
+}
+
+// IsPrivateTerminal reports whether output goes to a terminal outside CI, whose logs others may read.
+func IsPrivateTerminal(w io.Writer) bool {
+	file, isFile := w.(*os.File)
+	return isFile && term.IsTerminal(int(file.Fd())) && os.Getenv("CI") == ""
 }
 
 // YesFlag adds --yes, which skips confirmations.

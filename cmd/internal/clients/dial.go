@@ -32,7 +32,7 @@ func Dial(ctx context.Context, name string) (Cluster, error) {
 	if c.SSH != "" {
 		h := socket.Client(func(context.Context) (net.Conn, error) { return dialSSH(c.SSH) })
 		// No retries: ssh prints its errors itself, once is enough.
-		options := connect.WithClientOptions(connect.WithGRPC(), connect.WithInterceptors(notice))
+		options := connect.WithClientOptions(connect.WithGRPC(), connect.WithInterceptors(notice, HideValues{}))
 		return apiconnect.NewClusterServiceClient(h, socket.URL, options), nil
 	}
 	client, r, err := dialSaved(name, c)

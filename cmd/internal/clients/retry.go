@@ -21,7 +21,7 @@ const (
 
 // ClientOptions returns the options of every client of a cluster.
 func ClientOptions() connect.ClientOption {
-	interceptors := connect.WithInterceptors(notice, connect.UnaryInterceptorFunc(retry))
+	interceptors := connect.WithInterceptors(notice, HideValues{}, connect.UnaryInterceptorFunc(retry))
 	return connect.WithClientOptions(connect.WithGRPC(), interceptors)
 }
 

@@ -16,15 +16,14 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
-	"orch/cmd/internal/term"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/security/confine"
+	"orch/engine/security/redact"
 	"orch/engine/simulate"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
-	"orch/internal/prose"
 	"orch/playbooks/eval"
 )
 
@@ -44,10 +43,10 @@ new.
 --out saves the plan. ` + "`orch deploy --plan FILE`" + ` deploys exactly this plan, or
 refuses if there is a newer release or the rollouts would take different steps
 by then. The saved plan includes the Git commit, --message, and all files that
-the playbook reads, even private configs, whose content plans don't print.
+the playbook reads, so store it like a secret.
 
-If the cluster has operators who may not deploy the stack, a note lists the
-configs that they can read.
+The values of variables, commands and configs are only printed on a terminal
+outside CI, or with --show-values. Secrets never are.
 
 Without --out, nothing is built: the plan says which images would be. With it,
 they are built and pushed, and the saved plan names them.
@@ -99,9 +98,6 @@ removed.`,
 			if file != "" {
 				if err := writePlan(file, cluster, filepath.Dir(path), plan, r, checkout, prune); err != nil {
 					return err
-				}
-				if slices.ContainsFunc(r.Spec.Configs, privateConfigs(r).Has) {
-					fmt.Fprintf(cmd.ErrOrStderr(), "note: %s includes private configs: store it like a secret\n", file)
 				}
 				build.AdviseOn(cmd.ErrOrStderr(), r.Spec, filepath.Dir(path), file)
 			}
@@ -156,7 +152,6 @@ func printPlanAs(cmd *cobra.Command, client clients.Cluster, plan *api.Plan, out
 	if err != nil {
 		return err
 	}
-	noteReadable(cmd, plan.ReadableConfigs)
 	defer fmt.Fprint(cmd.OutOrStdout(), note)
 	switch output {
 	case "markdown":
@@ -223,10 +218,14 @@ func planFor(
 		for _, w := range draft.UndecidedCopies(r.Spec) {
 			fmt.Fprintln(cmd.ErrOrStderr(), w)
 		}
-		return &api.Plan{
-			Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: privateConfigs(r).Conceal(r.Spec),
+		plan = &api.Plan{
+			Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: spec.WithoutSensitive(r.Spec, knownSecrets(r)),
 			Builds: firstBuilds(r.Spec), Reaches: confine.Reaches(r.Spec),
-		}, "", nil
+		}
+		if clients.HidesValues(ctx) {
+			plan = redact.Fields(plan)
+		}
+		return plan, "", nil
 	}
 	builds.variables = r.Projects.BuildVariables
 	results, err := builds.build(cmd, client, r.Spec, path, dryRun)
@@ -254,9 +253,8 @@ func planFor(
 	return res.Plan, info.Cluster.GetId(), nil
 }
 
-// privateConfigs returns the configs that are private for reasons that this machine knows.
-func privateConfigs(r *language.Evaluated) *spec.Private {
-	var values [][]byte
+// knownSecrets returns the values of the secrets that this machine knows.
+func knownSecrets(r *language.Evaluated) (values [][]byte) {
 	for _, s := range r.Projects.Secrets {
 		if !s.Own || !s.Known {
 			continue
@@ -267,7 +265,7 @@ func privateConfigs(r *language.Evaluated) *spec.Private {
 			values = append(values, value)
 		}
 	}
-	return spec.NewPrivate().Add(r.Spec, values...)
+	return values
 }
 
 // firstBuilds returns the builds of a stack for a cluster that would start on this machine.
@@ -319,20 +317,4 @@ func failingRollout(p *api.Plan) *api.PlannedRollout {
 	return cli.First(p.Rollouts, func(r *api.PlannedRollout) bool {
 		return r.Outcome != "" && r.Outcome != api.OutcomeSucceeded
 	})
-}
-
-// maxReadable is how many readable configs a plan names.
-const maxReadable = 50
-
-// noteReadable names the configs that viewers can read, because orch doesn't recognize every credential.
-func noteReadable(cmd *cobra.Command, names []string) {
-	if len(names) == 0 {
-		return
-	}
-	list := term.Line(prose.First(maxReadable, names))
-	if len(names) > maxReadable {
-		list += " (-o json lists all)"
-	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "note: operators who may not deploy this stack can read these configs: %s\n"+
-		"If one holds a credential, set private = True (Compose: x-orch-private: true).\n", list)
 }

@@ -19,6 +19,7 @@ import (
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/security/redact"
 	"orch/engine/spec"
 	"orch/internal/atomicfile"
 	"orch/internal/shellwords"
@@ -46,11 +47,11 @@ type planFile struct {
 const planFormat = 1
 
 // writePlan saves a plan for a playbook in a folder, which was evaluated as r. The file holds no values of secrets,
-// but its bundle has the files of private configs.
+// but its bundle has the files of all configs.
 func writePlan(
 	path, cluster, dir string, p *api.Plan, r *language.Evaluated, checkout *api.Checkout, prune []string,
 ) error {
-	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(planToSave(p, r.Spec))
+	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(planToSave(p, r))
 	if err != nil {
 		return err
 	}
@@ -79,11 +80,12 @@ func writePlan(
 }
 
 // planToSave returns a copy of a plan without what its deployment doesn't need.
-func planToSave(p *api.Plan, stack *api.StackSpec) *api.Plan {
-	p = proto.CloneOf(p)
+func planToSave(p *api.Plan, r *language.Evaluated) *api.Plan {
+	p = redact.Fields(p) // the bundle lacks the values that the stack has now
+	p.ParamsJson = r.ParamsJSON
 	// The engine evaluates the bundle again and compares hashes, so only the sources of secrets are needed. They may
 	// be commands, so they come from this machine's evaluation and never from the cluster's response.
-	p.Spec = &api.StackSpec{Secrets: stack.Secrets}
+	p.Spec = &api.StackSpec{Secrets: r.Spec.Secrets}
 
 	// An earlier orch refuses a plan with fields that it doesn't know, so those that only inform are left out.
 	p.Source = nil

@@ -21,7 +21,9 @@ func TestAnUnreadableSecretDoesNotRevealOthersInAPlan(t *testing.T) {
 	}}
 	for i, secrets := range [][]compose.Secret{{readable}, {readable, unreadable}, {unreadable, readable}} {
 		r := &language.Evaluated{Result: &eval.Result{Spec: stack}, Projects: language.Projects{Secrets: secrets}}
-		plan, _, err := planFor(&cobra.Command{}, nil, r, "", nil, buildFlags{}, nil, true)
+		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
+		plan, _, err := planFor(cmd, nil, r, "", nil, buildFlags{}, nil, true)
 		require.NoError(t, err)
 		require.Equal(t, spec.Withheld, string(plan.Spec.Configs[0].Content), "case %d", i)
 	}

@@ -3,11 +3,12 @@ package language
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"orch/internal/credential"
+	"orch/cmd/internal/cli"
 	"orch/internal/sizelimit"
 	"orch/playbooks/compose"
 	"orch/playbooks/eval"
@@ -46,27 +47,18 @@ func showSources(dir string, err error) {
 	}
 }
 
-// sourceLine returns a line of a file, or "".
+// sourceLine returns a line of a file, or "". A password with a special character is a common cause of invalid YAML, so
+// no line is quoted for a log.
 func sourceLine(file string, line int) string {
+	if !cli.IsPrivateTerminal(os.Stderr) {
+		return ""
+	}
 	text, err := sizelimit.Text.ReadText(file)
 	lines := strings.Split(string(text), "\n")
 	if err != nil || line < 1 || line > len(lines) {
 		return ""
 	}
-	// A password with a special character is a common cause of invalid YAML, and errors end up in the logs of CI.
-	if len(credential.Find(file, lines[line-1])) > 0 {
-		return ""
-	}
-	if line > 1 && announcesCredential(lines[line-2]) {
-		return ""
-	}
 	return strings.TrimRight(lines[line-1], " ")
-}
-
-// announcesCredential reports whether a line of YAML is only the key or the flag of a credential, whose value follows.
-func announcesCredential(line string) bool {
-	name := strings.Trim(line, " \t-:|>,\"'")
-	return !strings.ContainsAny(name, " =") && credential.IsName(name)
 }
 
 // paramsOf returns the params of a playbook or of a Compose file.

@@ -87,8 +87,8 @@ Only operators who may deploy the stack can inspect those.`,
 				continue
 			}
 			if string(c.Config.Content) == spec.Withheld {
-				return fmt.Errorf("config %s is private, as it may hold a password or a key: only operators who may "+
-					"deploy stack %s can read it, so ask one of them", args[0], stack)
+				return fmt.Errorf("config %s is private: only operators who may deploy stack %s can read it, so ask "+
+					"one of them", args[0], stack)
 			}
 			if content {
 				_, err := cmd.OutOrStdout().Write(c.Config.Content)

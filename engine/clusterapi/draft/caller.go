@@ -18,7 +18,8 @@ func (d *Draft) checkPermissions(v state.View, caller ca.Identity) error {
 	var err error
 	switch {
 	case d.isBlind:
-		return nil // anyone may plan, and mayAskAbout limits the registries that such a plan contacts
+		// A viewer may plan any stack, and mayAskAbout limits the registries that such a plan contacts.
+		return access.MaySee(v, caller, d.Release.Stack)
 	case d.isPlan:
 		// A release's routes are checked when it is proposed (see mayRelease in package access), but a plan never is.
 		err = access.MayRoute(v, caller, d.Release.Spec)

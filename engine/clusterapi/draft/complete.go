@@ -243,7 +243,7 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 }
 
 // summarize needs the final spec. It leaves what operators read: the release's source, and Draft.Volumes and
-// Draft.Changes with the declared names of volumes and without the content of private configs.
+// Draft.Changes with the declared names of volumes and without the content of sensitive configs.
 func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	d.settleSource(v)
 	for _, planned := range d.Volumes {
@@ -254,5 +254,5 @@ func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	if !d.isRollback { // a rollback may yet be told to take the data back, so SetPace does this for it
 		d.warnOfRuns(v)
 	}
-	b.conceal(v, old, d)
+	b.withholdSensitive(v, old, d)
 }

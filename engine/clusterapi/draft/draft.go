@@ -87,7 +87,7 @@ type Draft struct {
 	unwrittenPaths map[mountPlace]bool // the VOLUMEs at which a change of the mount loses nothing
 	silentNodes    []string            // ids of the nodes that haven't answered checkUnwritten in time
 	// summarize:
-	privateConfigs *spec.Private
+	secretValues [][]byte // that no config in a plan may show
 }
 
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.

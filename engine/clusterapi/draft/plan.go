@@ -19,7 +19,7 @@ func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
 		return nil, err
 	}
 	// The plan has its hashes already, so nothing below affects them.
-	p.Spec = d.privateConfigs.Conceal(p.Spec)
+	p.Spec = spec.WithoutSensitive(p.Spec, d.secretValues)
 	p.BaseSource = runningSource(b.View(), p.Stack)
 	p.Warnings = slices.Concat(p.Warnings, d.rerunWarnings(b.View()))
 	// A saved plan is deployed without the usual question, because its reader has agreed to it.

@@ -1,22 +1,39 @@
 package draft
 
 import (
+	"maps"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
 
-// Private returns the configs that are private in any kept release of a stack, for example because they contain a
-// secret. Each release is only searched for the secrets that it declares. Otherwise a team could put a guess into a
-// config, and see whether it matches a secret that an admin had given to an earlier release.
-func (b *Builder) Private(v state.View, stack string) *spec.Private {
-	p := spec.NewPrivate()
+// PublishedConfigs returns the digests of the configs of a stack that every operator may read. A later release can take
+// private = False back.
+func (b *Builder) PublishedConfigs(v state.View, stack string) map[string]bool {
+	nameByDigest := map[string]string{}
 	for _, r := range v.Releases(stack) {
-		if len(r.Spec.GetConfigs()) > 0 {
-			p.Add(r.Spec, b.SecretValues(v, r.Spec)...)
+		for _, c := range filter(r.Spec.GetConfigs(), spec.IsDeclaredPublic) {
+			nameByDigest[c.Digest] = c.Name
+		}
+		if len(nameByDigest) == 0 {
+			continue
+		}
+		secrets := b.SecretValues(v, r.Spec)
+		for _, c := range r.Spec.Configs {
+			if c.GetPrivate() {
+				maps.DeleteFunc(nameByDigest, func(_, name string) bool { return name == c.Name })
+			}
+			if nameByDigest[c.Digest] != "" && spec.IsSensitive(c, secrets) {
+				delete(nameByDigest, c.Digest)
+			}
 		}
 	}
-	return p
+	published := map[string]bool{}
+	for digest := range nameByDigest {
+		published[digest] = true
+	}
+	return published
 }
 
 // SecretValues returns the stored values of a stack's secrets. It leaves out values that the cluster's key can't open.
@@ -31,19 +48,18 @@ func (b *Builder) SecretValues(v state.View, s *api.StackSpec) (values [][]byte)
 	return values
 }
 
-// conceal finds a draft's private configs, and removes their content from its changes to old.
-func (b *Builder) conceal(v state.View, old *api.StackSpec, d *Draft) {
-	var values [][]byte
-	// A blind plan isn't searched for stored values, because a concealed config would confirm a guess.
+// withholdSensitive removes the content of sensitive configs from a draft's changes to old, which may be nil.
+func (b *Builder) withholdSensitive(v state.View, old *api.StackSpec, d *Draft) {
+	d.secretValues = nil
+	// A blind plan isn't searched for stored values, because a withheld config would confirm a guess.
 	if !d.isBlind && len(d.Release.Spec.Configs) > 0 {
-		values = b.SecretValues(v, d.Release.Spec)
+		d.secretValues = b.SecretValues(v, d.Release.Spec)
+		if old != nil {
+			d.secretValues = append(d.secretValues, b.SecretValues(v, old)...)
+		}
 	}
 	for _, g := range d.givenSecrets {
-		values = append(values, g.Value)
+		d.secretValues = append(d.secretValues, g.Value)
 	}
-	d.privateConfigs = b.Private(v, d.Release.Stack).Add(d.Release.Spec, values...)
-	d.privateConfigs.ConcealChanges(d.Changes, old, d.Release.Spec)
+	spec.WithholdSensitive(d.Changes, old, d.Release.Spec, d.secretValues)
 }
-
-// ReadableConfigs returns the names of the draft's configs that every operator could read.
-func (d *Draft) ReadableConfigs() []string { return d.privateConfigs.Readable(d.Release.Spec) }

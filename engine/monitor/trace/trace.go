@@ -14,6 +14,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/security/redact"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -26,6 +27,9 @@ func Release(v state.View, stack string, number uint64) *trace.TracesData {
 	if r == nil {
 		return nil
 	}
+	// A tracing backend has other readers than those who may deploy the stack.
+	redactor := &redact.Redactor{View: v}
+	r = redactor.Redact(phrase.Worded(r), stack).(*api.Release)
 	t := &builder{seed: fmt.Sprintf("%s %s %d", v.Cluster().GetId(), stack, number)}
 	root := t.add("", "release", fmt.Sprintf("release %d of %s", number, stack), r.CreatedAt, r.EndedAt)
 	root.Attributes = []*common.KeyValue{
@@ -37,7 +41,7 @@ func Release(v state.View, stack string, number uint64) *trace.TracesData {
 	for _, svc := range v.ServicesOf(stack) {
 		for _, ro := range v.RolloutsOf(svc.Id) {
 			if ro.Release == number {
-				t.addRollout(svc, ro)
+				t.addRollout(svc, redactor.Redact(phrase.Worded(ro), stack).(*api.Rollout))
 			}
 		}
 	}

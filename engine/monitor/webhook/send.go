@@ -15,6 +15,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/monitor/trace"
 	"orch/engine/security/outbound"
+	"orch/engine/security/redact"
 	"orch/engine/security/seal"
 	"orch/engine/state"
 	"orch/internal/post"
@@ -25,6 +26,8 @@ func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
 	if l.Store.View().IsRehearsal() {
 		return fmt.Errorf("%w: this cluster is a rehearsal, which sends no webhooks", post.ErrRefused)
 	}
+	redactor := &redact.Redactor{View: l.Store.View()}
+	e = redactor.Redact(e, "").(*api.Event)
 	e = withAffectedServices(l.Store.View(), h, e)
 	e = withQuorumRisk(l.Store.View(), h, e)
 	if h.Job != "" {

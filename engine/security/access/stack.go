@@ -50,6 +50,19 @@ func MayChange(v state.View, id ca.Identity, stack string) error {
 		id.ID, strings.Join(patterns, ", "), what)
 }
 
+// MaySee returns an error if an operator is limited to other stacks than this one, whatever its role.
+func MaySee(v state.View, id ca.Identity, stack string) error {
+	if MayChange(v, id, stack) == nil {
+		return nil
+	}
+	what := "stack " + stack
+	if stack == wholeCluster {
+		what = "the whole cluster"
+	}
+	patterns := strings.Join(v.Operator(id.ID).GetStacks(), ", ")
+	return deny("operator %q may only see the stacks %s, not %s", id.ID, patterns, what)
+}
+
 // isUnlimited reports whether a caller isn't limited to stacks.
 func isUnlimited(v state.View, id ca.Identity) bool { return MayChange(v, id, wholeCluster) == nil }
 
@@ -159,20 +172,4 @@ func mayChangeBackups(v state.View, id ca.Identity, c *api.ChangeBackups) error 
 		return nil
 	}
 	return mayChangeVolumes(v, id, c.Volumes)
-}
-
-// HasViewers reports whether an operator can see a stack but may not deploy it, or whether such an operator can log in.
-func HasViewers(v state.View, stack string) bool {
-	onlyViews := func(role string, stacks []string) bool { return role == api.RoleView || !Covers(stacks, stack) }
-	for _, operator := range v.Operators() {
-		if onlyViews(operator.Role, operator.Stacks) {
-			return true
-		}
-	}
-	for _, role := range v.Cluster().GetLogin().GetRoles() {
-		if onlyViews(role.Role, role.Stacks) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(v.CiRules(), func(rule *api.CiRule) bool { return onlyViews(rule.Role, rule.Stacks) })
 }

@@ -1,4 +1,4 @@
-package task
+package conceal
 
 import (
 	"encoding/json"
