@@ -81,8 +81,8 @@ func (s privateStream) Send(m any) error {
 
 // privateCall is one call of a method.
 type privateCall struct {
-	server    *Server
-	caller    ca.Identity
+	server *Server
+	caller ca.Identity
 	// onlyReads says that viewers may call the method. All others check their caller's stacks themselves.
 	onlyReads bool
 	// isForLog says that the caller writes the responses to a log that others may read, as in CI.

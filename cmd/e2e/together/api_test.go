@@ -23,6 +23,7 @@ import (
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/playbooks/eval"
 )
 

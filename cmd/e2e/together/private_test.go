@@ -46,6 +46,8 @@ import (
 // TestValuesStayPrivate puts a random marker into every string of a stack that can hold a value. It deploys, changes
 // and fails the stack, and looks for the markers in all that a viewer, another team, a webhook and a CI log receive.
 func TestValuesStayPrivate(t *testing.T) {
+	evaluateWithoutChildren(t)
+	t.Setenv("ORCH_HOME", t.TempDir())
 	for _, file := range []string{"zebra.star", "compose.yaml"} {
 		t.Run(file, func(t *testing.T) {
 			random := testseed.Rand(t)
@@ -56,7 +58,7 @@ func TestValuesStayPrivate(t *testing.T) {
 					arguments := m.write(tag)
 					log += m.inCI(append([]string{"plan"}, arguments...)...)
 					log += m.inCI(append([]string{"plan", "-o", "json"}, arguments...)...)
-					log += m.inCI(append([]string{"deploy", "--yes"}, arguments...)...)
+					log += m.inCI(append([]string{"deploy", "--yes", "--accept", "empty-data"}, arguments...)...)
 				}
 				log += m.inCI("rollback", "zebra", "1", "--yes")
 				require.Contains(t, log, "task.env[", "it still names what changes")
@@ -147,7 +149,7 @@ func (m *markedStack) write(tag string) []string {
 	path := filepath.Join(m.dir, m.file)
 	require.NoError(m.t, os.WriteFile(path, []byte(strings.ReplaceAll(text, "TAG", tag)), 0o600))
 	if m.file == "zebra.star" {
-		return []string{path, "--param", "p=" + m.newMarker()}
+		return []string{path, "--set", "p=" + m.newMarker()}
 	}
 	require.NoError(m.t, os.WriteFile(filepath.Join(m.dir, ".env"), []byte("P="+m.newMarker()), 0o600))
 	return []string{path}
@@ -161,12 +163,15 @@ func (m *markedStack) inCI(arguments ...string) string {
 	var out strings.Builder
 	ctx, cancel := context.WithCancel(clients.WithoutValues(clients.WithClient(m.t.Context(), m.client(admin))))
 	defer cancel()
+	ctx = context.WithValue(ctx, stderrKey{}, &out)
 	root := inprocess.Root(&out, &out, slices.Concat(deploycommands.Commands(), manage.Commands()))
 	root.SetIn(strings.NewReader(""))
 	done := make(chan int, 1)
 	go func() { done <- cli.Execute(ctx, root, arguments, clients.Explain) }()
 	require.True(m.t, m.advanceUntil(func() bool { return len(done) > 0 }), "%s hasn't ended", arguments)
-	m.t.Logf("$ orch %s\n%.3000s", strings.Join(arguments, " "), &out)
+	if !slices.Contains(arguments, "json") {
+		m.t.Logf("$ orch %s\n%s", strings.Join(arguments, " "), &out)
+	}
 	return out.String()
 }
 

@@ -26,10 +26,7 @@ var replacedCommand = regexp.MustCompile(`(?m)^(! )?(?:exec (orch)|(env|stdin|tt
 //
 // Commands use the working directory and the environment of the process, so the scripts run one after the other.
 func TestScript(t *testing.T) {
-	runChild := language.RunChild
-	language.InChild, language.RunChild = true, evaluateInProcess
-	defer func() { language.InChild, language.RunChild = false, runChild }()
-
+	evaluateWithoutChildren(t)
 	files, err := filepath.Glob("testdata/script/*.txtar")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
@@ -46,6 +43,13 @@ func TestScript(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runScript(t, rewritten) })
 		})
 	}
+}
+
+// evaluateWithoutChildren makes commands evaluate their playbooks in this process, until a test ends.
+func evaluateWithoutChildren(t *testing.T) {
+	runChild := language.RunChild
+	language.InChild, language.RunChild = true, evaluateInProcess
+	t.Cleanup(func() { language.InChild, language.RunChild = false, runChild })
 }
 
 func runScript(t *testing.T, file string) {

@@ -168,6 +168,10 @@ func PrintChanges(out io.Writer, changes []*api.Change) {
 			if f.Origin != c.Origin {
 				where = origin(f.Origin)
 			}
+			if f.Old == f.New { // both sides are withheld
+				fmt.Fprintf(out, "    %s changes%s\n", f.Path, where)
+				continue
+			}
 			fmt.Fprintf(out, "    %s: %s -> %s%s\n", f.Path, OrNone(f.Old), OrNone(f.New), where)
 		}
 	}

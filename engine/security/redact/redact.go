@@ -58,6 +58,10 @@ func (r *Redactor) redact(m protoreflect.Message, stack string) {
 		if r.isPublished(stack, m) {
 			return
 		}
+	case *api.Probe:
+		if m.Type == api.ProbeTraffic {
+			return // its query is the name of one of orch's metrics
+		}
 	case *api.Image:
 		m.Config = nil // clients parse it
 	case *api.LogLine:

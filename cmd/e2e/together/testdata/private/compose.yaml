@@ -16,11 +16,11 @@ services:
     healthcheck: {test: [CMD, alive, MARK]}
     logging: {driver: splunk, options: {splunk-token: MARK}}
     configs: [settings]
-    volumes: [share:/share:ro]
+    volumes: [share-TAG:/share:ro]
 configs:
   settings: {content: "name MARK;\n"}
 volumes:
-  share:
+  share-TAG:
     driver_opts: {type: cifs, device: //nas/share, o: "user=app,password=MARK"}
 networks:
   default:
