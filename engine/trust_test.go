@@ -21,7 +21,8 @@ func TestCiLoginCannotBeExtended(t *testing.T) {
 	h := found(t, t.TempDir())
 	admin, wallet := h.operator("ann", "admin")
 	call(t, admin.PutCiRule, &api.PutCiRuleRequest{Rule: &api.CiRule{
-		Provider: "gitlab", Issuer: ci.Issuer, Claims: map[string]string{"project_id": "20"}, Role: api.RoleView,
+		Provider: "gitlab", Issuer: ci.Issuer, Role: api.RoleView,
+		Claims: map[string]string{"project_id": "20", "ref_path": "refs/*"},
 	}})
 	client := func(c ca.Credentials) apiconnect.ClusterServiceClient {
 		c.Roots = wallet.Credentials().Roots

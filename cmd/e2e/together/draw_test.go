@@ -101,7 +101,7 @@ var steps = []step{
 		"{--memory 8Gi|--memory 0|--stacks 1|--ttl 48h|--hosts team-*.test}"},
 	{"DeleteOperator", 1, "orch operator rm team"},
 	{"AddOperator", 2, "add-team"},
-	{"PutCiRule", 1, "orch cluster trust add github --name ci --repository-id 1 --role view"},
+	{"PutCiRule", 1, "orch cluster trust add github --name ci --repository-id 1 --ref refs/heads/main --role view"},
 	{"DeleteCiRule", 1, "orch cluster trust rm ci"},
 	{"CreateToken", 1, "orch cluster token worker"},
 	{"Autolock", 1, "orch cluster autolock {on|off}"},

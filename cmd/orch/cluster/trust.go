@@ -41,7 +41,7 @@ func (f *trustFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.name, "name", "", "`name` of the rule (default PROVIDER-ID)")
 	flags.StringVar(&f.issuer, "issuer", "", "`URL` of a self-hosted provider")
 	flags.StringVar(&f.repository, "repository-id", "", "numeric `id` of the repository or GitLab project (required)")
-	flags.StringArrayVar(&f.refs, "ref", nil, "`pattern` of the job's ref, such as refs/heads/main (default: any)")
+	flags.StringArrayVar(&f.refs, "ref", nil, "`pattern` of the job's ref, such as refs/heads/main (required)")
 	flags.StringArrayVar(&f.environments, "environment", nil, "`pattern` of the job's environment")
 	flags.StringSliceVar(&f.events, "event", nil, "`event` or pipeline source that started the job; may be repeated")
 	flags.StringArrayVar(&f.claims, "claim", nil, "another claim, as `NAME=PATTERN`; may be repeated")
@@ -94,7 +94,8 @@ pull_request_target or issue_comment has the ref of your own branch.`,
 		Example: `  orch cluster trust add github --repository-id 123 --ref refs/heads/main \
       --event push --role deploy --stack shop
   orch cluster trust add gitlab --issuer https://gitlab.example.com \
-      --repository-id 20 --event merge_request_event --stack 'shop-pr-*'`,
+      --repository-id 20 --ref 'refs/*' --event merge_request_event \
+      --stack 'shop-pr-*'`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		rule, err := flags.rule(args[0])

@@ -31,10 +31,16 @@ func draft(provider, issuer, claims string) *api.CiRule {
 	return r
 }
 
+// rule returns a stored rule. Unlike a new one, it may have no condition on the ref.
 func rule(t *testing.T, provider, issuer, claims string) *api.CiRule {
 	t.Helper()
-	r, err := cilogin.Complete(draft(provider, issuer, claims))
+	p, err := cilogin.ProviderOf(provider)
 	require.NoError(t, err)
+	r, err := cilogin.Complete(draft(provider, issuer, p.Ref+"=refs/* "+claims))
+	require.NoError(t, err)
+	if !strings.Contains(claims, p.Ref+"=") {
+		delete(r.Claims, p.Ref)
+	}
 	return r
 }
 
@@ -60,6 +66,10 @@ func TestInvalidRules(t *testing.T) {
 		draft("gitlab", "", "project_id=1 ref=main"):                    "same for a branch and a tag",
 		draft("gitlab", "http://gitlab.example.com", "project_id=1"):    "invalid issuer",
 		draft("gitlab", "gitlab.example.com", "project_id=1"):           "invalid issuer",
+
+		draft("github", "", "repository_id=1"):                        "needs --ref",
+		draft("github", "", "repository_id=1 environment=production"): "needs --ref",
+		draft("gitlab", "", "project_id=1 ref_protected=true"):        "needs --ref",
 
 		draft("github", "", "repository_id=1 event_name=merge_request_event"): "--event pull_request",
 		draft("gitlab", "", "project_id=1 pipeline_source=pull_request"):      "--event merge_request_event",
@@ -95,6 +105,8 @@ func TestWhichJobsAreAdmitted(t *testing.T) {
 		{hub + "ref=refs/heads/main", changes{"ref": "refs/heads/main2"}, `the claim ref = "refs/heads/main2"`},
 		{hub + "ref=refs/heads/fix*", changes{"ref": "refs/heads/fix/a"}, ""},
 		{hub + "ref=refs/pull/*/merge", changes{"ref": "refs/pull/merge"}, "the claim ref"},
+		{hub, changes{"ref": "refs/heads/topic"}, ""},
+		{hub + "ref=refs/*", changes{"ref": "refs/pull/7/merge"}, ""},
 		{hub + "ref=refs/*/v*.0", changes{"ref": "refs/tags/v1.0"}, ""},
 		{hub + "actor=renovate[bot]", changes{"actor": "renovateb"}, "the claim actor"},
 		{hub + "environment=*", nil, "a token without the claim environment"},

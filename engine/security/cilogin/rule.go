@@ -57,6 +57,10 @@ func Complete(given *api.CiRule) (*api.CiRule, error) {
 	if wrong := MisnamedEvents(r); len(wrong) == len(strings.Split(r.Claims[p.Event], ",")) {
 		return nil, errors.New("the rule would admit no job: " + strings.Join(wrong, "; "))
 	}
+	if r.Claims[p.Ref] == "" && r.Claims["ref"] == "" { // checkClaim has accepted GitLab's short claim
+		return nil, errors.New("a rule needs --ref, such as --ref refs/heads/main: --ref 'refs/*' admits every " +
+			"branch, tag and pull request, and so anyone who can push")
+	}
 	return r, nil
 }
 
