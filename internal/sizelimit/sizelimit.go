@@ -82,8 +82,16 @@ func (l Limit) Read(name string, r io.Reader) ([]byte, error) {
 	return b, nil
 }
 
-// ReadFile is like os.ReadFile, and returns an *Error for a file that exceeds the limit.
+// ReadFile is like os.ReadFile, and returns an *Error for a file that exceeds the limit. For a pipe, each call
+// returns what the first has read.
 func (l Limit) ReadFile(path string) ([]byte, error) {
+	if IsPipe(path) {
+		return l.readPipe(path)
+	}
+	return l.readFile(path)
+}
+
+func (l Limit) readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -2,12 +2,14 @@ package eval
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"syscall"
 
 	"orch/internal/child"
+	"orch/internal/sizelimit"
 )
 
 // boundedMemory is the memory limit of such a child, in bytes. An evaluation in it
@@ -19,6 +21,9 @@ const boundedMemory = 2 * DefaultMaxMemory
 // the fatal errors of the Go runtime.
 const childStderr = 3
 
+// childPipes is the file descriptor from which a child gets what its parent has read from pipes.
+const childPipes = 4
+
 // Bounded runs this program again with args, as a child whose memory is bounded
 // and that is killed once ctx ends: for work on untrusted sources. The program's
 // main must dispatch child.Bounded. It returns the child's exit code, or an error if
@@ -29,10 +34,18 @@ func Bounded(ctx context.Context, file string, args []string, stdout io.Writer) 
 	p.Cmd.Env = append([]string{"GOTRACEBACK=none"}, os.Environ()...)
 	p.Cmd.Stdin = os.Stdin
 	p.Cmd.Stdout = stdout
-	p.Cmd.ExtraFiles = []*os.File{os.Stderr}
-	if err := p.Start(); err != nil {
+	receiving, sending, err := os.Pipe()
+	if err != nil {
 		return 0, err
 	}
+	defer sending.Close()
+	p.Cmd.ExtraFiles = []*os.File{os.Stderr, receiving}
+	err = p.Start()
+	receiving.Close()
+	if err != nil {
+		return 0, err
+	}
+	_ = sizelimit.SendPipes(sending) // it only fails if the child has ended, and Wait says why
 	err = p.Wait()
 	switch code := p.Cmd.ProcessState.ExitCode(); {
 	case ctx.Err() != nil:
@@ -52,6 +65,10 @@ func BoundedMain(command func()) child.Main {
 	return func(args []string) error {
 		os.Stderr = os.NewFile(childStderr, "/dev/stderr")
 		if _, err := boundMemory(args[0]); err != nil {
+			return err
+		}
+		pipes := os.NewFile(childPipes, "pipes")
+		if err := errors.Join(sizelimit.ReceivePipes(pipes), pipes.Close()); err != nil {
 			return err
 		}
 		os.Args = append(os.Args[:1:1], args[1:]...)

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,14 +39,18 @@ func (p ParamPlace) String() string {
 func (s *ParamSet) Set(name, value string) { s.set(name, value, ParamPlace{}) }
 
 // ReadFile sets the params that a file has, in YAML, TOML or JSON by its ending, and
-// in JSON with any other ending.
+// in JSON with any other ending. A pipe has no ending, and may have JSON or YAML.
 func (s *ParamSet) ReadFile(path string) error {
 	text, err := sizelimit.Text.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("cannot read the parameters: %w", err)
 	}
 	ending, hint := strings.ToLower(filepath.Ext(path)), ""
-	if !slices.Contains(formats.Endings, ending) {
+	hasFormat := slices.Contains(formats.Endings, ending)
+	if !hasFormat && sizelimit.IsPipe(path) && !json.Valid(text) {
+		ending = ".yaml"
+		hint = "; a pipe must have YAML or JSON"
+	} else if !hasFormat {
 		ending = ".json"
 		hint = "; a file in YAML or TOML must end in .yaml or .toml"
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"orch/internal/sizelimit"
 )
 
 // system is the Transport of the system's ssh: one master connection, and a
@@ -33,6 +35,9 @@ const control = "s"
 
 // system connects with the system's ssh.
 func (d *Dialer) system(ctx context.Context, h Destination, t *target) (s *system, err error) {
+	if sizelimit.IsPipe(d.ConfigFile) {
+		return nil, errors.New("the system's ssh can't read its configuration from a pipe: save it to a file for -F")
+	}
 	if s := d.usersMaster(ctx, h, t); s != nil {
 		return s, nil
 	}

@@ -113,17 +113,21 @@ func knownHostKeys(ctx context.Context, l restic.Location, file string) (string,
 	if file == "" {
 		home, _ := os.UserHomeDir()
 		files = []string{filepath.Join(home, ".ssh", "known_hosts"), "/etc/ssh/ssh_known_hosts"}
-	} else if _, err := os.Stat(file); err != nil {
-		return "", err
 	}
 	name, scan := strings.ToLower(l.Host), l.Host
 	if l.Port != "" && l.Port != "22" {
 		name, scan = "["+name+"]:"+l.Port, "-p "+l.Port+" "+l.Host
 	}
 	var found string
-	for _, file := range files {
-		// ssh-keygen knows hashed names and patterns. It fails if the file or the host is missing.
-		out, err := exec.CommandContext(ctx, "ssh-keygen", "-F", name, "-f", file).Output()
+	for _, path := range files {
+		text, err := sizelimit.Text.ReadFile(path) // ssh-keygen couldn't open a pipe of this process
+		if err != nil && file != "" {
+			return "", err
+		}
+		// ssh-keygen knows hashed names and patterns. It fails if the host is missing.
+		search := exec.CommandContext(ctx, "ssh-keygen", "-F", name, "-f", "/dev/stdin")
+		search.Stdin = bytes.NewReader(text)
+		out, err := search.Output()
 		if errors.Is(err, exec.ErrNotFound) {
 			return "", errors.New("cannot look up the server's host key without ssh-keygen: install OpenSSH's client")
 		}

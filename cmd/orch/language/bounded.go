@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
+	"orch/internal/sizelimit"
 	"orch/playbooks/eval"
 )
 
@@ -30,12 +31,34 @@ func bounded(cmd *cobra.Command) *cobra.Command {
 		if len(args) == 1 {
 			file = args[0]
 		}
+		if err := readPipes(cmd); err != nil {
+			return err
+		}
 		if err := runInChild(cmd.Context(), file, os.Args[1:], os.Stdout); err != nil {
 			return reportPlaybookError(cmd, err)
 		}
 		return nil
 	}
 	return cmd
+}
+
+// readPipes reads the pipes that a command's flags name, such as <(sops -d prod.env). A child process can't open them,
+// but gets what this process has read.
+func readPipes(cmd *cobra.Command) error {
+	var files []string
+	for _, flag := range []string{"params", "env-file", "file"} {
+		values, _ := cmd.Flags().GetStringArray(flag) // not every command has the flag
+		files = append(files, values...)
+	}
+	for _, file := range files {
+		if !sizelimit.IsPipe(file) {
+			continue
+		}
+		if _, err := sizelimit.Text.ReadFile(file); err != nil {
+			return cli.Exit(2, "orch: "+err.Error())
+		}
+	}
+	return nil
 }
 
 // runInChild runs this program with args in a child process with limits. The child prints its errors itself, and

@@ -32,6 +32,9 @@ func (in *ParamFlags) EvaluateFirst(cmd *cobra.Command, path string) (*Evaluated
 }
 
 func (in *ParamFlags) evaluateInChild(cmd *cobra.Command, path string, flags ...string) (*Evaluated, error) {
+	if err := readPipes(cmd); err != nil {
+		return nil, err
+	}
 	args := append([]string{"eval", "--answer"}, flags...)
 	if in.Env != "" {
 		args = append(args, "--env="+in.Env)

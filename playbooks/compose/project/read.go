@@ -23,6 +23,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 
+	"orch/internal/sizelimit"
 	"orch/playbooks/compose"
 )
 
@@ -50,6 +51,9 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	files, err := o.composeFiles()
 	if err != nil {
 		return nil, err
+	}
+	if sizelimit.IsPipe(files[0]) { // it would give the project its folder and its name
+		return nil, errors.New("cannot read the first Compose file from a pipe: save it in the project's folder")
 	}
 	abs, err := filepath.Abs(files[0])
 	if err != nil {
