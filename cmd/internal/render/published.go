@@ -18,9 +18,11 @@ type endpoint struct {
 	others int
 }
 
+// loopback is the endpoint of a cluster that only has this machine.
+var loopback = endpoint{host: "127.0.0.1"}
+
 // publishedEndpoint returns where the operator reaches the published ports of a cluster.
 func publishedEndpoint(ctx context.Context, cluster clients.Cluster) endpoint {
-	loopback := endpoint{host: "127.0.0.1"}
 	r, err := clients.Call(ctx, cluster.ListNodes, &api.ListNodesRequest{})
 	contextName, contextErr := clients.CurrentContext()
 	if err != nil || contextErr != nil {
@@ -47,7 +49,8 @@ func publishedEndpoint(ctx context.Context, cluster clients.Cluster) endpoint {
 // address returns the address of a published port, as a URL if its protocol is HTTP.
 func (e endpoint) address(port *api.PortSpec) string {
 	host := e.host
-	if port.HostIp != "" && port.HostIp != "0.0.0.0" {
+	isOnAllAddresses := port.HostIp == "" || port.HostIp == "0.0.0.0"
+	if !isOnAllAddresses {
 		host = port.HostIp
 	}
 	text := net.JoinHostPort(host, strconv.FormatUint(uint64(port.Publish), 10))
@@ -62,6 +65,8 @@ func (e endpoint) address(port *api.PortSpec) string {
 	switch {
 	case port.Mode == api.PortHost && e.others > 0:
 		return fmt.Sprintf("port %d of the hosts where its tasks run", port.Publish)
+	case e == loopback && isOnAllAddresses:
+		return text + ", and on all other addresses of this machine"
 	case e.others > 0 && !isOnOneHost:
 		return fmt.Sprintf("%s, and on %s", text, cli.Counted(e.others, "other host"))
 	}

@@ -76,6 +76,9 @@ func evaluateFor(
 		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
 			return nil, err
 		}
+		if err := in.RefuseOverride(r); err != nil && !t.Local {
+			return nil, err
+		}
 	}
 	// Deployed services keep an older translation, so that an upgrade restarts nothing. Only this result shows which of
 	// them restart anyway. Those get the current translation, which takes one more evaluation.

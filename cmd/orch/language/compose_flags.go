@@ -83,6 +83,7 @@ func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
 		}
 		if len(in.Files) == 0 && hasComposeFlag {
 			in.Files = project.Usual(".")
+			in.hasUsualFiles = true
 		}
 	}
 	for _, file := range in.Files {
@@ -168,6 +169,38 @@ func shell() map[string]string {
 		all[name] = value
 	}
 	return all
+}
+
+// RefuseOverride returns an error if a project has got its override file without being asked to. That file is for
+// development, and often publishes ports that must stay closed on a server.
+func (in *ParamFlags) RefuseOverride(r *Evaluated) error {
+	for _, f := range r.Projects.Files {
+		isChosen := len(f.Files) > 0 && !in.hasUsualFiles
+		files := project.WithOverride(f.Path)
+		if isChosen || len(files) == 1 {
+			continue
+		}
+		file, override := filepath.Base(files[0]), filepath.Base(files[1])
+		wayOut := fmt.Sprintf("give compose() a file that has `include: [%s]` to leave it out, or "+
+			"`include: [{path: [%[1]s, %s]}]` to merge it", file, override)
+		if !f.Module {
+			files = cli.Texts(files, fromCurrentFolder)
+			wayOut = fmt.Sprintf("use `-f %s` to leave it out, or `-f %[1]s -f %s` to merge it",
+				shellwords.Quote(files[0]), shellwords.Quote(files[1]))
+		}
+		return cli.Exit(2, fmt.Sprintf("orch: %s is only merged for a cluster on this machine alone: %s",
+			override, wayOut))
+	}
+	return nil
+}
+
+// fromCurrentFolder returns an absolute path as an operator would type it.
+func fromCurrentFolder(path string) string {
+	dir, _ := os.Getwd() // without it, Rel fails
+	if relative, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(relative) {
+		return relative
+	}
+	return path
 }
 
 // mergeNotes says which files a project consists of, if that isn't just the one that was named. files are those that

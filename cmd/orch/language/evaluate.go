@@ -137,6 +137,8 @@ type ParamFlags struct {
 	Params []string // files
 	Env    string   // name of a file in the playbook's folder params
 	Selection
+
+	hasUsualFiles bool // Args has found Files by their default names, so nobody has chosen them
 }
 
 // Flags adds the flags to a command.
