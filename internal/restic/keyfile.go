@@ -48,9 +48,22 @@ const keyFileHead = `# The recovery key of an orch backup target. Anyone who has
 
 `
 
+// keyFileHeadWithoutTarget starts the file of a key that only encrypts files.
+const keyFileHeadWithoutTarget = `# The recovery key of the files that "orch cluster backup" writes. Nobody can
+# restore them without it. Keep it outside the cluster, for example in a
+# password manager.
+#
+# To restore the cluster:
+#   orch cluster restore BACKUP --key THIS_FILE
+
+`
+
 // Text returns the content of the file: lines of "name: value". A value of several lines follows its name, indented.
 func (f KeyFile) Text() []byte {
 	text := []byte(keyFileHead)
+	if f.URL == "" {
+		text = []byte(keyFileHeadWithoutTarget)
+	}
 	line := func(name, value string) {
 		if value != "" {
 			text = fmt.Appendf(text, "%s: %s\n", name, value)

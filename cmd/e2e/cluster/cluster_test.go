@@ -324,7 +324,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if out, err := put.CombinedOutput(); err != nil {
 		t.Fatalf("%v %s", err, out)
 	}
-	f.on("n1", "cluster", "backup", "b.orch")
+	f.on("n1", "cluster", "backup", "b.orch", "--save-key", "b.key")
 	if info, err := os.Stat(filepath.Join(f.dir, "b.orch")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
@@ -334,7 +334,9 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	f.refused("n1", "this is not an orch backup", "cluster", "restore", "web.star", "--name", "n1", "--advertise",
 		f.address["n1"])
-	f.on("n1", "cluster", "restore", "b.orch", "--name", "n1", "--advertise", f.address["n1"])
+	restore := []string{"cluster", "restore", "b.orch", "--name", "n1", "--advertise", f.address["n1"]}
+	f.refused("n1", `the recovery key in "b.key": name that file with --key`, restore...)
+	f.on("n1", append(restore, "--key", "b.key")...)
 	f.up("n1", "n1", "n2")
 	f.eventually("both tasks run", func() bool { return len(f.tasks("n1")) == 2 })
 	if out := f.on("n1", "secret", "ls"); !strings.Contains(out, "pw") {

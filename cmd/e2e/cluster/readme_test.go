@@ -26,7 +26,7 @@ var hostSights = map[string]e2e.Sight{
 	"orch context import prod ci.orch-context.json": {Shows: "`orch context use prod`"},
 	"orch context ls":                               {Shows: `prod +orch +deploy`},
 	"orch context use prod":                         {Shows: `Commands use context prod`},
-	"orch cluster backup FILE":                      {Shows: `Wrote FILE`},
+	"orch cluster backup FILE --save-key KEY":       {Shows: `Wrote FILE`},
 	"orch cluster ca rotate":                        {Shows: `Rotated the CA`},
 	"orch cluster autolock on":                      {Shows: `ORCHKEY-1-`},
 	"orch cluster unlock":                           {Shows: `isn't locked`, Code: 1},

@@ -104,7 +104,7 @@ func TestRestoreWithoutTheVolume(t *testing.T) {
 	f.init("n1")
 	f.runDatabase("n1")
 	f.hasStarted(1)
-	f.on("n1", "cluster", "backup", "b.orch")
+	f.on("n1", "cluster", "backup", "b.orch", "--save-key", "b.recovery-key")
 	restore := func() {
 		f.on("n1", "cluster", "restore", "b.orch", "--name", "n1", "--advertise", f.address["n1"])
 		f.on("n1", "node", "label", "n1", "data=yes")

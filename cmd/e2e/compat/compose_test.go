@@ -55,9 +55,7 @@ func (f *fixture) deploysAlike(t *testing.T, files [][]byte) {
 }
 
 func fixtureOfBackup(t *testing.T, file string) *fixture {
-	content, err := os.ReadFile(file)
-	require.NoError(t, err)
-	header, s, err := backup.Read(bytes.NewReader(content))
+	header, s, err := backup.Read(bytes.NewReader(readBackup(t, file)))
 	require.NoError(t, err)
 	f := &fixture{dir: t.TempDir(), written: header.CreatedAt, state: s}
 	f.key, err = seal.KeyOf(header.DataKey)

@@ -18,10 +18,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
 
+	"orch/cmd/internal/keyfiles"
 	"orch/engine/api"
 	"orch/engine/security/seal"
 	"orch/engine/state"
 	"orch/engine/store/backup"
+	"orch/internal/restic"
 )
 
 // folders are the data folders of a fixture: one with its whole log, and a later one with a snapshot and the log after
@@ -49,7 +51,7 @@ func eachRelease(t *testing.T, test func(*testing.T, *fixture)) {
 			t.Parallel()
 			f := &fixture{dir: t.TempDir()}
 			unpack(t, archive, f.dir)
-			header, s, err := backup.Read(bytes.NewReader(f.read(t, latest+".backup")))
+			header, s, err := backup.Read(bytes.NewReader(readBackup(t, f.path(latest+".backup"))))
 			require.NoError(t, err)
 			f.written, f.state = header.CreatedAt, s
 			f.key, err = seal.KeyOf(header.DataKey)
@@ -93,6 +95,16 @@ func (f *fixture) read(t *testing.T, name string) []byte {
 	return content
 }
 
+// readBackup returns a backup as an engine reads it. If its release has encrypted it, the key is in PATH.key.
+func readBackup(t *testing.T, path string) []byte {
+	content, err := os.ReadFile(path)
+	require.NoError(t, err)
+	key, _ := restic.ReadKeyFile(path + ".key") // decrypting fails if it is needed and missing
+	content, err = keyfiles.DecryptBackup(content, key.Key)
+	require.NoError(t, err)
+	return content
+}
+
 // then runs a test with the clock at the time when the fixture was written, before its certificates and deadlines end.
 func (f *fixture) then(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -113,7 +125,7 @@ func (f *fixture) Leader() (id, address string) { return f.View().Nodes()[0].Id,
 
 // storedRows returns the rows in a folder's backup. It doesn't use the code under test, so it can't lose the same ones.
 func (f *fixture) storedRows(t *testing.T, folder string) []*api.Record {
-	_, snapshot, _ := bytes.Cut(f.read(t, folder+".backup"), []byte("\n"))
+	_, snapshot, _ := bytes.Cut(readBackup(t, f.path(folder+".backup")), []byte("\n"))
 	_, rows := parseSnapshot(t, snapshot)
 	return rows
 }

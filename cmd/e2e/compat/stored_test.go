@@ -112,7 +112,7 @@ func TestFoldersOpenWhole(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEmpty(t, snapshots)
 		for _, folder := range folders {
-			header, restored, err := backup.Read(bytes.NewReader(f.read(t, folder+".backup")))
+			header, restored, err := backup.Read(bytes.NewReader(readBackup(t, f.path(folder+".backup"))))
 			require.NoError(t, err)
 			requireSameRows(t, f.storedRows(t, folder), rowsOf(t, restored.View()))
 			replayed := replay(t, f.path(folder))
@@ -129,7 +129,7 @@ func TestReleaseCanReadWhatIsWrittenBack(t *testing.T) {
 		var written bytes.Buffer
 		require.NoError(t, backup.Write(&written, f.View(), f.key, "new"))
 		header, snapshot, _ := bytes.Cut(written.Bytes(), []byte("\n"))
-		storedHeader, stored, _ := bytes.Cut(f.read(t, latest+".backup"), []byte("\n"))
+		storedHeader, stored, _ := bytes.Cut(readBackup(t, f.path(latest+".backup")), []byte("\n"))
 		format := func(header []byte) string { return string(header[:bytes.IndexByte(header, ',')]) }
 		require.Equal(t, format(storedHeader), format(header))
 		want, _ := parseSnapshot(t, stored)
@@ -145,7 +145,7 @@ func TestBackupIsRestored(t *testing.T) {
 			folder, err := datadir.Open(f.path("restored"))
 			require.NoError(t, err)
 			defer folder.Close()
-			file := bytes.NewReader(f.read(t, latest+".backup"))
+			file := bytes.NewReader(readBackup(t, f.path(latest+".backup")))
 			require.NoError(t, restore.FromFile(folder, file, restore.Host{Node: "n1", Address: "127.0.0.1:1"}))
 			root := f.View().Cluster().Trust.Current.Certificate
 			require.NotEmpty(t, ca.Issuer(folder.Credentials().Certificate, [][]byte{root}))

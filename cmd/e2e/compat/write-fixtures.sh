@@ -40,7 +40,11 @@ has() { { orch help all || true; orch --help; } 2>/dev/null | grep -q "^  $1 "; 
 applied() { orch cluster info -o json | sed -n 's/.*"applied_index": *"\([0-9]*\)".*/\1/p'; }
 
 # backup FILE succeeds if the backup has the log's last entry, and the cluster is at rest.
-backup() { orch cluster backup "$1" && sleep 2 && head -n 1 "$1" | grep -q "\"index\":$(applied),"; }
+backup() {
+	rm -f "$1.key"
+	if says save-key orch cluster backup --help; then set -- "$1" --save-key "$1.key"; fi
+	orch cluster backup "$@" && sleep 2 && head -n 1 "$1" | grep -q "\"index\":$(applied),"
+}
 
 # keep NAME writes a backup, kills the engine, and keeps its folder: both have the same state.
 keep() {

@@ -160,19 +160,20 @@ func TestNoRestoreFindsTheVolumesOfARehearsal(t *testing.T) {
 	e2e.Must(t, set.Load(t.Context(), e2e.Image))
 	bootstrap(0)
 	state := filepath.Join(set.Dir, "state")
-	o.run(0, "cluster", "backup", state)
+	key := state + ".key"
+	o.run(0, "cluster", "backup", state, "--save-key", key)
 	bootstrap(0, "--reset")
-	bootstrap(0, "--restore", state, "--rehearse")
+	bootstrap(0, "--restore", state, "--key", key, "--rehearse")
 	o.run(0, "deploy", o.file("shop.star", `stack("shop", services = [service("db", image = "`+e2e.Image+`",
     mounts = [mount("data", "/data")], update = rollout(monitor = "0s"))])`))
 
 	const refusal = "the volumes of a rehearsal"
 	e2e.Must(t, e2e.On(t, h, "/usr/local/bin/orch", "cluster", "leave", "--force", "--yes").Run())
-	out, _ := e2e.On(t, h, "/usr/local/bin/orch", "cluster", "restore", state).CombinedOutput()
+	out, _ := e2e.On(t, h, "/usr/local/bin/orch", "cluster", "restore", state, "--key", key).CombinedOutput()
 	e2e.Says(t, string(out), refusal)
-	e2e.Says(t, bootstrap(1, "--restore", state), refusal)
+	e2e.Says(t, bootstrap(1, "--restore", state, "--key", key), refusal)
 	e2e.Says(t, bootstrap(0, "--reset"), "no restore can use this host")
-	e2e.Says(t, bootstrap(1, "--restore", state), refusal)
+	e2e.Says(t, bootstrap(1, "--restore", state, "--key", key), refusal)
 	require.NotContains(t, bootstrap(0, "--reset", "--delete-data"), "stay in Docker")
-	bootstrap(0, "--restore", state)
+	bootstrap(0, "--restore", state, "--key", key)
 }

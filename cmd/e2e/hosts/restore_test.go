@@ -165,7 +165,8 @@ func TestRestoresOverSSH(t *testing.T) {
 	o.run(0, "deploy", o.file("notes.star", notesPlaybook))
 	o.run(0, "backup", "run", "notes/data")
 	file := filepath.Join(set.Dir, "state.orch")
-	o.run(0, "cluster", "backup", file)
+	key := file + ".key"
+	o.run(0, "cluster", "backup", file, "--save-key", key)
 	e2e.Says(t, o.run(1, restore...), `nothing was changed: a restore needs empty hosts, but n1 is an engine`)
 
 	// It continues after a failure, and after an interrupt at any step.
@@ -184,7 +185,7 @@ func TestRestoresOverSSH(t *testing.T) {
 	e2e.CopyProgram(t, o.orch, program)
 	restoreOnHost := func(env ...string) {
 		args := slices.Concat([]string{"-u", "ORCH_HOME", "-u", "XDG_STATE_HOME", "HOME=/root"}, env,
-			[]string{program, "cluster", "restore", file, "--advertise", set.Hosts[0].Addr})
+			[]string{program, "cluster", "restore", file, "--key", key, "--advertise", set.Hosts[0].Addr})
 		out, err := e2e.On(t, set.Hosts[0], "env", args...).CombinedOutput()
 		require.NoError(t, err, string(out))
 	}
@@ -194,7 +195,7 @@ func TestRestoresOverSSH(t *testing.T) {
 	restoreOnHost()
 	e2e.Says(t, o.run(0, bootstrap()...), `Found cluster "orch"`)
 	e2e.Says(t, o.run(0, "node", "inspect", "n2"), "r7")
-	require.Regexp(t, `notes/data +n1 +backup of `, o.run(0, bootstrap("--restore", file)...))
+	require.Regexp(t, `notes/data +n1 +backup of `, o.run(0, bootstrap("--restore", file, "--key", key)...))
 	require.Equal(t, 2, starts())
 
 	// A file of an earlier release has no volumes' backups, and its nodes have other names.

@@ -243,10 +243,11 @@ func (w *world) restoredWithoutData() {
 		return w.Command(h, "node", "ls").Run() == nil
 	})]
 	backup := filepath.Join(w.Dir, "backup.orch")
-	w.Orch(engine, "cluster", "backup", backup)
+	w.Orch(engine, "cluster", "backup", backup, "--save-key", backup+".key")
 	for _, h := range append(w.But(engine), engine) {
 		w.Orch(h, "cluster", "leave", "--force", "-y")
 	}
-	w.Orch(engine, "cluster", "restore", backup, "--name", home.Name, "--advertise", engine.Addr)
+	w.Orch(engine, "cluster", "restore", backup, "--key", backup+".key", "--name", home.Name,
+		"--advertise", engine.Addr)
 	w.tells(engine, "orch volume abandon shop/data")
 }

@@ -11,26 +11,17 @@ import (
 	"orch/engine/spec"
 )
 
-// advise names the files in the context that change without a change to the program, or that are confidential. The
-// build can read them, so the hash can't leave them out.
+// advise names the files in the context that change without a change to the program. The build can read them, so
+// the hash can't leave them out.
 func (j *job) advise() {
 	var files []string
 	for _, f := range j.inputs.folders {
 		files = append(files, filepath.Join(f.path, ".git"))
 	}
 	files = append(files, j.Playbook)
-	for _, ssh := range j.Spec.Ssh {
-		_, key := j.inputs.sshFile(ssh)
-		files = append(files, key)
-	}
 	for _, text := range j.Spec.CacheTo {
 		if c, err := spec.ParseBuildCache(text); err == nil && c.Value("dest") != "" {
 			files = append(files, resolve(j.inputs.dir, c.Value("dest")))
-		}
-	}
-	for _, secret := range j.Spec.Secrets {
-		if secret.File != "" {
-			files = append(files, resolve(j.inputs.dir, secret.File))
 		}
 	}
 	j.inputs.advise(j.Log, files...)

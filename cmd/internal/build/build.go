@@ -33,6 +33,8 @@ type Options struct {
 
 	// Variables has values for the secrets of builds, as from a Compose project's .env. The shell's own win.
 	Variables map[string]string
+	// ProjectSecrets has the absolute paths of the files that Compose projects declare as secrets.
+	ProjectSecrets []string
 }
 
 // Result is the outcome of one build.
@@ -68,23 +70,27 @@ func Run(ctx context.Context, store Store, stack *api.StackSpec, o Options) ([]R
 			others = append(others, b)
 		}
 	}
-	first, err := runAll(ctx, store, stack.Name, commands, o)
+	first, err := runAll(ctx, store, stack, commands, o)
 	if err != nil {
 		return nil, err
 	}
-	rest, err := runAll(ctx, store, stack.Name, others, o)
+	rest, err := runAll(ctx, store, stack, others, o)
 	if err != nil {
 		return nil, err
 	}
 	return append(first, rest...), nil
 }
 
-func runAll(ctx context.Context, store Store, stack string, builds []*spec.Build, o Options) ([]Result, error) {
+func runAll(ctx context.Context, store Store, stack *api.StackSpec, builds []*spec.Build, o Options) ([]Result, error) {
 	var jobs []*job
 	var results []Result
 	local := localImages{}
+	secretFiles := SecretFiles(stack, o.Dir, o.ProjectSecrets...)
 	for _, b := range builds {
-		j := &job{Options: o, Build: b, store: store, stack: stack, name: spec.BuildName(b.Spec), local: local}
+		j := &job{
+			Options: o, Build: b, store: store, stack: stack.Name, name: spec.BuildName(b.Spec), local: local,
+			secretFiles: secretFiles,
+		}
 		isRefreshed := func(svc *api.ServiceSpec) bool {
 			host, _, _ := strings.Cut(svc.Name, "/") // a sidecar is refreshed with its service
 			return slices.Contains(o.Refresh, host)
@@ -117,7 +123,8 @@ type job struct {
 	store       Store
 	stack, name string
 	local       localImages
-	pulls       bool // it is refreshed, so it pulls its base images
+	secretFiles []string // of the whole stack
+	pulls       bool     // it is refreshed, so it pulls its base images
 
 	sources   []string              // to look for, as in api.Image; a command has none, as its inputs are unknown
 	baseNames []string              // of the images that its Dockerfile uses

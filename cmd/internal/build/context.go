@@ -18,6 +18,7 @@ func (j *job) identifyContext(ctx context.Context) (err error) {
 	if j.inputs, err = locate(j.Dir, j.Spec); err != nil {
 		return err
 	}
+	j.inputs.secretFiles = j.secretFiles
 	if j.stamp, err = j.inputs.scan(ctx); err != nil {
 		return err
 	}
@@ -64,10 +65,15 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 	}
 	j.warnOfToolLimits(b)
 
-	folder := j.inputs.context
+	in, removeCopies, err := j.inputs.withoutKeys(b.tool(), before.entries, j.Log)
+	if err != nil {
+		return nil, err
+	}
+	defer removeCopies()
+	folder := in.context
 	isUnchanged := false // until the scan after the build shows that no file was edited meanwhile
 	if b.tool() == buildKit {
-		a, err := newAlias(j.inputs, before.entries, j.Rebuild)
+		a, err := newAlias(in, before.entries, j.Rebuild)
 		if err != nil {
 			return nil, err
 		}
@@ -75,8 +81,9 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 		folder = a.path()
 	}
 	tag := cacheTag(j.inputs, platform)
-	args := slices.Concat(b.args(j.inputs, platform, j.Rebuild), j.pullArgs(ctx, platform))
+	args := slices.Concat(b.args(in, platform, j.Rebuild), j.pullArgs(ctx, platform))
 	id, release, err := b.build(ctx, append(args, "--tag="+tag, folder), platform)
+	removeCopies() // they may lie in the context, where the scan would take them for a change
 	// A scan that fails has met a change as well, such as a file that was just removed.
 	_, after, _ := j.inputs.view(ctx, newScanner(), b.tool())
 	isUnchanged = slices.Equal(before.entries, after) // even a build that has failed keeps its alias then

@@ -24,6 +24,8 @@ type inputs struct {
 
 	folders []folder          // the context, and then the named ones that are folders
 	images  map[string]string // the other named contexts
+
+	secretFiles []string // of the whole stack, without symbolic links
 }
 
 // A folder is a context. The main one has no name.

@@ -36,6 +36,8 @@ func (in *inputs) formerSource(ctx context.Context, s *scanner) string {
 		switch kind := e.mode.Type(); {
 		case e.isParent:
 			continue // 0.1.0 doesn't hash ignored folders
+		case in.isKey(e):
+			continue // 0.1.0 hashes keys, so an image that may have one isn't found
 		case kind == fs.ModeDir:
 			h.add("folder", e.path)
 		case kind == fs.ModeSymlink:

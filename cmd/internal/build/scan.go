@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"orch/cmd/internal/keyfiles"
 )
 
 // An entry is a file, folder or link that a build can read.
@@ -19,6 +21,7 @@ type entry struct {
 	size     int64  // of a file
 	modified int64  // of a file, in Unix nanoseconds
 	isParent bool   // it is an ignored folder, but something in it isn't ignored
+	isOwnKey bool   // it is a file with keys that orch has written
 }
 
 // A scanner lists contexts. It reads each file once, however often it lists it.
@@ -27,7 +30,9 @@ type scanner struct {
 	buffer []byte
 }
 
-func newScanner() *scanner { return &scanner{files: map[string]entry{}, buffer: make([]byte, 64<<10)} }
+func newScanner() *scanner {
+	return &scanner{files: map[string]entry{}, buffer: make([]byte, keyfiles.HeadSize)}
+}
 
 // list appends what is in a folder of the context at root, sorted by name.
 func (s *scanner) list(ctx context.Context, all []entry, root string, folder entry, rules filters) ([]entry, error) {
@@ -101,14 +106,20 @@ func (s *scanner) read(path string) (entry, error) {
 	if err != nil {
 		return entry{}, err
 	}
+	n, err := io.ReadFull(file, s.buffer)
+	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF { // those two only say that the file is shorter
+		return entry{}, err
+	}
+	isOwnKey := keyfiles.IsOwn(s.buffer[:n])
 	content := sha256.New()
+	content.Write(s.buffer[:n])
 	// File.WriteTo would allocate its own buffer.
 	if _, err := io.CopyBuffer(content, struct{ io.Reader }{file}, s.buffer); err != nil {
 		return entry{}, err
 	}
 	s.files[path] = entry{
 		file: path, mode: info.Mode(), content: string(content.Sum(nil)),
-		size: info.Size(), modified: info.ModTime().UnixNano(),
+		size: info.Size(), modified: info.ModTime().UnixNano(), isOwnKey: isOwnKey,
 	}
 	return s.files[path], nil
 }

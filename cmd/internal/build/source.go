@@ -95,7 +95,9 @@ func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry
 			return "", nil, err
 		}
 		for _, e := range all[start:] {
-			h.add("entry", e.path, rights(e.mode).String(), e.content)
+			if !in.isKey(e) {
+				h.add("entry", e.path, rights(e.mode).String(), e.content)
+			}
 		}
 	}
 	return sourcePrefix + h.hex(), all, nil

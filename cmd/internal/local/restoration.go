@@ -9,7 +9,7 @@ import (
 
 // Restoration is a backup, and the node that this host becomes in its cluster.
 type Restoration struct {
-	File   io.Reader // that `orch cluster backup` wrote; nil: the backup is on the target
+	File   io.Reader // that `orch cluster backup` wrote, decrypted; nil: the backup is on the target
 	Target restic.KeyFile
 	At     time.Time // the newest backup on the target that isn't newer; zero: the newest
 	Backup string    // the start of its id, instead

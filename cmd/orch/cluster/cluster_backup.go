@@ -1,16 +1,20 @@
 package cluster
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/keyfiles"
 	"orch/cmd/internal/local"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
@@ -20,48 +24,87 @@ import (
 )
 
 func clusterBackup() *cobra.Command {
-	return &cobra.Command{
+	var keys backupKeyFlags
+	cmd := &cobra.Command{
 		Use: "backup FILE", Short: "Back up the cluster state and keys to a file",
 		Args: cli.Exactly("a file; - for standard output"),
-		Long: `Write the cluster's state to a file that only you can read, with its CA, its
-secrets and their key. ` + "`orch cluster restore`" + ` restores the cluster from it.
-Images and the data in volumes are not included: see ` + "`orch backup`" + `, which also
-saves the state on a schedule.`,
-		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			stream, err := client.Backup(cmd.Context(), connect.NewRequest(&api.BackupRequest{}))
-			if err != nil {
-				return err
-			}
-			defer stream.Close()
-			size := 0
-			receive := func(to io.Writer) error {
-				for stream.Receive() {
-					n, err := to.Write(stream.Msg().Data)
-					size += n
-					if err != nil {
-						return err
-					}
-				}
-				return stream.Err()
-			}
-			if args[0] == "-" {
-				err = receive(os.Stdout)
-			} else {
-				err = atomicfile.WriteOutput(args[0], 0o600, receive)
-			}
-			if stream.Err() != nil {
-				return stream.Err()
-			}
-			if err != nil {
-				return fmt.Errorf("cannot write the backup: %w", err)
-			}
-			if args[0] == "-" {
-				return nil
-			}
-			return cli.Report(cmd, nil, "Wrote %s (%d KiB). It holds the cluster's secrets and its CA: keep it safe.",
-				args[0], size>>10)
-		}),
+		Long: `Write the cluster's state to an encrypted file, with its CA, its secrets and
+their key. ` + "`orch cluster restore`" + ` restores the cluster from it. Images and the
+data in volumes are not included: see ` + "`orch backup`" + `, which also saves the state
+on a schedule.
+
+The file is encrypted with a recovery key, such as the one of a backup target.
+By default, that is the cluster's NAME.recovery-key in the current folder. Keep
+a copy of the key outside the cluster: nobody can restore the backup without it.`,
+		Example: "  orch cluster backup prod.backup --save-key prod.recovery-key\n" +
+			"  orch cluster backup prod.backup --key /media/usb/offsite.recovery-key",
 	}
+	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
+		if keys.key != "" && keys.saveKey != "" {
+			return cli.Exit(2, "orch: --key uses a recovery key, and --save-key creates one: leave one of them out")
+		}
+		if keys.saveKey == "-" {
+			return cli.Exit(2, "orch: --save-key needs a file here")
+		}
+		key, err := keys.choose(cmd.Context(), client)
+		if err != nil {
+			return err
+		}
+		if isSameFile(args[0], key.path) {
+			return cli.Exit(2, "orch: the backup would overwrite its own key: name another file")
+		}
+		if err := writeBackup(cmd.Context(), client, args[0], key); err != nil || args[0] == "-" {
+			return err
+		}
+		return cli.Report(cmd, nil, "Wrote %s. Only %s opens it, so keep a copy of that key outside the cluster.",
+			args[0], key.path)
+	})
+	cmd.Flags().StringVar(&keys.key, "key", "", "encrypt with the recovery key in this `file`")
+	cmd.Flags().StringVar(&keys.saveKey, "save-key", "", "create a recovery key in this `file`, and encrypt with it")
+	return cmd
+}
+
+// writeBackup encrypts here and not on the engine, which therefore never learns the key.
+func writeBackup(ctx context.Context, client clients.Cluster, path string, key keyFile) error {
+	stream, err := client.Backup(ctx, connect.NewRequest(&api.BackupRequest{}))
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	encrypt := func(to io.Writer) error {
+		return keyfiles.EncryptBackup(to, &backupReader{stream: stream}, key.Key, filepath.Base(key.path))
+	}
+	if path == "-" {
+		err = encrypt(os.Stdout)
+	} else {
+		err = atomicfile.WriteOutput(path, 0o600, encrypt)
+	}
+	if stream.Err() != nil {
+		return stream.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the backup: %w", err)
+	}
+	return nil
+}
+
+// backupReader reads the chunks of a backup.
+type backupReader struct {
+	stream *connect.ServerStreamForClient[api.BackupChunk]
+	rest   []byte // of the current chunk
+}
+
+// Read implements io.Reader.
+func (r *backupReader) Read(b []byte) (int, error) {
+	for len(r.rest) == 0 {
+		if !r.stream.Receive() {
+			return 0, cmp.Or(r.stream.Err(), io.EOF)
+		}
+		r.rest = r.stream.Msg().Data
+	}
+	n := copy(b, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
 }
 
 func clusterRecover() *cobra.Command {

@@ -23,7 +23,7 @@ func clusterRestore() *cobra.Command {
 		Use: "restore {FILE | --from TARGET --key FILE}", Short: "Restore a cluster from a backup onto this host",
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case from.from == "" && from.keyPath == "":
+			case from.from == "" && (from.keyPath == "" || len(args) > 0):
 				return cli.Exactly("a file that `orch cluster backup` wrote")(cmd, args)
 			case from.from == "" || from.keyPath == "":
 				return cli.Exit(2, "orch: a restore from a target needs both --from TARGET and --key FILE")
@@ -36,6 +36,9 @@ engine that they know. Other engines have to leave
 (` + "`orch cluster leave --force`" + `) and join again. If all hosts are lost,
 ` + "`orch bootstrap --restore`" + ` replaces them with one command.
 
+A file needs the recovery key that it was encrypted with: name it with --key,
+unless it is a NAME.recovery-key in the current folder.
+
 A file records where volumes are, but doesn't contain their data. A task whose
 volume is missing waits instead of starting on an empty one:
 ` + "`orch doctor`" + ` lists such volumes, and how to restore or abandon each.
@@ -44,10 +47,11 @@ What is in the trash stays there until ` + "`orch volume purge`" + ` deletes it.
 With --from, the images come back as well, and so do the volumes of the node
 that this host replaces: the one with its name, or the only one. The exit code
 is 1 unless all volumes and stacks are back. Run it again to continue.`,
-		Example: "  orch cluster restore state.orch\n  orch cluster restore --from offsite --key offsite.key",
+		Example: "  orch cluster restore prod.backup --key prod.recovery-key\n" +
+			"  orch cluster restore --from offsite --key offsite.key",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				from.from = args[0]
+				from.from, from.isFile = args[0], true
 			}
 			if err := from.load(cmd, "--from"); err != nil {
 				return err

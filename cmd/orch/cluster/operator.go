@@ -15,8 +15,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/keyfiles"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/security/ca"
@@ -56,12 +58,17 @@ even after the certificate has expired.`,
 		if dir != "" && out != "" {
 			return cli.Exit(2, "orch: --out writes a context, --pem files for other programs: leave one of them out")
 		}
+		out = cmp.Or(out, args[0]+".orch-context.json")
+		keyPath := out
 		if dir != "" {
 			if err := os.MkdirAll(dir, 0o755); err != nil { // before there is an operator
 				return fmt.Errorf("cannot write the credentials: %w", err)
 			}
+			keyPath = filepath.Join(dir, "key.pem")
 		}
-		out = cmp.Or(out, args[0]+".orch-context.json")
+		if err := build.KeepOutOfGit(cmd.Context(), keyPath); err != nil {
+			return err
+		}
 		key, csr, err := clients.NewKey()
 		if err != nil {
 			return err
@@ -112,7 +119,7 @@ func writePEM(dir string, creds *api.OperatorCredentials, key []byte) error {
 	err := errors.Join(
 		atomicfile.WriteFile(filepath.Join(dir, "ca.pem"), roots, 0o644),
 		atomicfile.WriteFile(filepath.Join(dir, "cert.pem"), certificatePEM(creds.Certificate), 0o644),
-		atomicfile.WriteFile(filepath.Join(dir, "key.pem"), key, 0o600))
+		atomicfile.WriteFile(filepath.Join(dir, "key.pem"), append([]byte(keyfiles.PEMHead), key...), 0o600))
 	if err != nil {
 		return fmt.Errorf("cannot write the credentials: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"orch/cmd/internal/bootstrap"
 	"orch/cmd/internal/cli"
+	"orch/cmd/internal/keyfiles"
 	"orch/cmd/internal/local"
 	"orch/cmd/internal/targetaccess"
 	"orch/cmd/internal/term"
@@ -23,12 +24,13 @@ import (
 	"orch/internal/restic"
 )
 
-// backupSource is the backup that a cluster is restored from: a file, or a target with its key.
+// backupSource is the backup that a cluster is restored from: a file or a target, with its key.
 type backupSource struct {
 	from, keyPath string
 	at            cli.Moment
 	id            string // of the backup
 	rehearse      bool
+	isFile        bool // from is no target, although there may be a key
 	access        targetaccess.Flags
 
 	source   string // identifies the backup, so that a second run recognizes its restore
@@ -38,13 +40,14 @@ type backupSource struct {
 }
 
 func (b *backupSource) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&b.keyPath, "key", "", "the target's recovery key, a `file` from \"orch backup target add\"")
-	cmd.Flags().Var(&b.at, "at", "with --key: restore the newest state that isn't newer than this `time`")
-	cmd.Flags().StringVar(&b.id, "backup", "", "with --key: restore the state with this `id`, as in the list of forks")
+	cmd.Flags().StringVar(&b.keyPath, "key", "", "`file` with the recovery key of the target or the backup")
+	cmd.Flags().Var(&b.at, "at", "from a target: restore the newest state that isn't newer than this `time`")
+	cmd.Flags().StringVar(&b.id, "backup", "",
+		"from a target: restore the state with this `id`, as in the list of forks")
 	b.access.Add(cmd.Flags())
 }
 
-func (b *backupSource) isTarget() bool { return b.keyPath != "" }
+func (b *backupSource) isTarget() bool { return b.keyPath != "" && !b.isFile }
 
 // clusterID returns the id of the backup's cluster, or "" if the file doesn't have it.
 func (b *backupSource) clusterID() string {
@@ -52,11 +55,20 @@ func (b *backupSource) clusterID() string {
 		ClusterID string `json:"cluster_id"`
 	}
 	_ = json.NewDecoder(bytes.NewReader(b.state)).Decode(&header) // the restore reports a damaged file
-	return cmp.Or(b.key.ClusterID, header.ClusterID)
+	return cmp.Or(header.ClusterID, b.key.ClusterID)
 }
 
 // load checks the flags, and reads the files that they name. flag is the one that names a target.
 func (b *backupSource) load(cmd *cobra.Command, flag string) error {
+	if b.from != "" && b.keyPath != "" {
+		var err error
+		if b.key, err = restic.ReadKeyFile(b.keyPath); err != nil {
+			return err
+		}
+		info, err := os.Stat(b.from)
+		namesFile := err == nil && !info.IsDir() && b.from != b.key.Target
+		b.isFile = b.isFile || namesFile
+	}
 	canSelectByID := b.id != "" && b.isTarget() && b.at.IsZero()
 	switch {
 	case b.from == "" && b.isTarget():
@@ -66,7 +78,7 @@ func (b *backupSource) load(cmd *cobra.Command, flag string) error {
 	case cmd.Flags().Changed("backup") && !canSelectByID:
 		return cli.Exit(2, fmt.Sprintf("orch: --backup needs an id and %s TARGET --key FILE, and excludes --at", flag))
 	case b.isTarget():
-		return b.loadKey(cmd)
+		return b.loadTarget(cmd)
 	case !b.at.IsZero() || b.access != (targetaccess.Flags{}):
 		return cli.Exit(2, fmt.Sprintf("orch: --at and a target's credentials need %s TARGET --key FILE", flag))
 	case b.from == "":
@@ -74,6 +86,22 @@ func (b *backupSource) load(cmd *cobra.Command, flag string) error {
 	}
 	if err := b.loadFile(); err != nil {
 		return fmt.Errorf("%w; a backup target needs %s TARGET --key FILE", err, flag)
+	}
+	return b.decryptFile()
+}
+
+// decryptFile opens the backup with --key, or else with one of the recovery keys in the current folder.
+func (b *backupSource) decryptFile() (err error) {
+	var keys []string
+	if b.keyPath != "" {
+		keys = append(keys, b.key.Key)
+	} else {
+		for _, found := range keyFilesHere() {
+			keys = append(keys, found.Key)
+		}
+	}
+	if b.state, err = keyfiles.DecryptBackup(b.state, keys...); err != nil {
+		return fmt.Errorf("cannot read %s: %w", b.from, err)
 	}
 	return nil
 }
@@ -85,11 +113,10 @@ func (b *backupSource) loadFile() error {
 		return fmt.Errorf("cannot read the backup: %w", err)
 	}
 	defer file.Close()
-	const start = `{"orch_backup":`
 	var content bytes.Buffer
 	// Check the start first, so that a wrong file of any size isn't read into memory.
-	_, err = io.CopyN(&content, file, int64(len(start)))
-	if content.String() == start {
+	_, err = io.CopyN(&content, file, int64(len(keyfiles.BackupStart)))
+	if content.String() == keyfiles.BackupStart {
 		_, err = content.ReadFrom(file)
 	} else if err == nil || err == io.EOF {
 		return fmt.Errorf("%s: this is not an orch backup", b.from)
@@ -101,10 +128,7 @@ func (b *backupSource) loadFile() error {
 	return nil
 }
 
-func (b *backupSource) loadKey(cmd *cobra.Command) (err error) {
-	if b.key, err = restic.ReadKeyFile(b.keyPath); err != nil {
-		return err
-	}
+func (b *backupSource) loadTarget(cmd *cobra.Command) (err error) {
 	saved := b.key
 	switch {
 	case strings.ContainsAny(b.from, ":/"): // a URL or a folder, which overrides the one in the key file

@@ -26,7 +26,7 @@ type buildFlags struct {
 	refresh    []string
 	imagesFrom string
 	builders   build.Builders
-	variables  map[string]string // for the secrets of builds, from Compose projects; no flag sets them
+	projects   language.Projects // of the playbook, for their secrets; no flag sets them
 }
 
 func (f *buildFlags) addBuildFlags(cmd *cobra.Command) {
@@ -53,7 +53,8 @@ func (f buildFlags) build(
 	store := build.Cluster{Client: client, Stack: stack, From: f.imagesFrom, Progress: log}
 	return build.Run(cmd.Context(), store, stack, build.Options{
 		Dir: filepath.Dir(path), Playbook: path, Rebuild: f.rebuild, DryRun: dryRun, Builders: f.builders, Log: log,
-		From: f.imagesFrom, Refresh: f.refresh, Variables: f.variables,
+		From: f.imagesFrom, Refresh: f.refresh,
+		Variables: f.projects.BuildVariables, ProjectSecrets: f.projects.SecretFiles(),
 	})
 }
 
@@ -195,7 +196,7 @@ build fails, and with 2 if the playbook is invalid.`,
 				return err
 			}
 			r.Projects.PrintNotes(cmd)
-			flags.variables = r.Projects.BuildVariables
+			flags.projects = r.Projects
 			results, err := flags.build(cmd, client, r.Spec, path, false)
 			if err != nil {
 				return err

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/clients"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
@@ -20,8 +22,8 @@ type purpose struct {
 	startsTasks bool // a plan doesn't, and neither does --no-start
 }
 
-// forCluster is evaluateFor for a deployment or its plan. It refuses the mounts whose variables are unset, checks for
-// images that nobody has built, and prints the notes about Compose projects.
+// forCluster is evaluateFor for a deployment or its plan. It refuses folders with keys and the mounts whose variables
+// are unset, checks for images that nobody has built, and prints the notes about Compose projects.
 func forCluster(
 	cmd *cobra.Command, client clients.Cluster, in *language.ParamFlags, path string, r *language.Evaluated,
 	p purpose,
@@ -36,6 +38,11 @@ func forCluster(
 			return nil, err
 		}
 		in.NoteKept(cmd.Context(), path, r, params)
+	}
+	secretFiles := build.SecretFiles(stack, filepath.Dir(path), r.Projects.SecretFiles()...)
+	keepKeysOutOfGit(cmd.Context(), filepath.Dir(path), secretFiles)
+	if err := refuseKeysInFolders(stack, secretFiles); err != nil {
+		return nil, err
 	}
 	if err := r.Projects.RefuseUnset(cmd, stack, params); err != nil {
 		return nil, err
@@ -62,6 +69,9 @@ func evaluateFor(
 		if t, err = composeTarget(cmd.Context(), client, r); err != nil {
 			return nil, fmt.Errorf("cannot find out how stack %s is deployed: %w", r.Spec.Name, err)
 		}
+		if err := in.RefuseOverride(r); err != nil && !t.Local {
+			return nil, err
+		}
 	}
 	// An earlier orch may have deployed a service without building it. It stays so, unless --rebuild asks for builds.
 	if rebuild, _ := cmd.Flags().GetBool("rebuild"); !rebuild { // not every command has the flag
@@ -74,9 +84,6 @@ func evaluateFor(
 	hasClusterState := t.Stack != nil || len(t.Secrets)+len(t.Volumes)+len(t.Builds) > 0
 	if t.Local || t.OldEngines || hasClusterState {
 		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
-			return nil, err
-		}
-		if err := in.RefuseOverride(r); err != nil && !t.Local {
 			return nil, err
 		}
 	}

@@ -227,7 +227,7 @@ func planFor(
 		}
 		return plan, "", nil
 	}
-	builds.variables = r.Projects.BuildVariables
+	builds.projects = r.Projects
 	results, err := builds.build(cmd, client, r.Spec, path, dryRun)
 	if err != nil {
 		return nil, "", err

@@ -172,7 +172,7 @@ func (o *runOptions) buildAndDeploy(
 				return err
 			}
 		}
-		o.variables = r.Projects.BuildVariables
+		o.projects = r.Projects
 		// The builds come before the secrets and the release, so that a failed build changes nothing.
 		if builds, err = o.buildAll(cmd, client, r.Result, path); err != nil {
 			return err

@@ -69,6 +69,16 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 	}
 }
 
+// SecretFiles returns the absolute paths of the files that the projects declare as secrets.
+func (p *Projects) SecretFiles() (files []string) {
+	for _, s := range p.Secrets {
+		if s.File != "" {
+			files = append(files, s.File)
+		}
+	}
+	return files
+}
+
 func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 	p.Files = append(p.Files, f)
 	p.Unset = append(p.Unset, made.Unset...)

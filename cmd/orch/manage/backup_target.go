@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"orch/builtins"
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
@@ -61,6 +62,9 @@ writes it to standard output.`,
 				return err
 			}
 			path := cmp.Or(path, defaultKeyPath(f.Target))
+			if err := build.KeepOutOfGit(cmd.Context(), path); err != nil {
+				return err
+			}
 			if err := f.Write(path); err != nil {
 				return fmt.Errorf("%w; --save-key names another file", err)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"orch/cmd/internal/build"
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/targetaccess"
@@ -105,6 +106,9 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 	}
 	file, isNew, err := f.keyFile(ctx, client, name, l, saved, given)
 	if err != nil {
+		return err
+	}
+	if err := build.KeepOutOfGit(ctx, path); err != nil {
 		return err
 	}
 	if err := prepareKeyFile(path, file, saved); err != nil {

@@ -3,7 +3,7 @@
 //
 // A backup is one restic snapshot with these files:
 //
-//	state.age   what `orch cluster backup` writes, encrypted by age with the repository's password as its passphrase
+//	state.age   what package store/backup writes, encrypted by age with the repository's password as its passphrase
 //	layers/     the layers of all stored images, as package layerfile keeps them
 //	lost.txt    the diff ids of the layers that no engine had, if there were any
 //
