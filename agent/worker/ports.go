@@ -72,7 +72,7 @@ func (a *actor) watchPorts(ctx context.Context, seen task.Observed) {
 		}
 		isReady := a.reportPorts(open, missing)
 		age := time.Since(seen.StartedAt)
-		hasAll := len(open) > 0 && !slices.ContainsFunc(a.ports.declared, func(port uint32) bool { return !isOpen(port) })
+		hasAll := len(open) > 0 && len(slices.DeleteFunc(slices.Clone(a.ports.declared), isOpen)) == 0
 		if isReady && (hasAll || age >= startupTime) {
 			return
 		}

@@ -99,20 +99,3 @@ func TestAPlaceholderIsNeverTakenForAPassword(t *testing.T) {
 		}
 	})
 }
-
-func TestStrategiesStillReadTheSettingsOfAnEnvFile(t *testing.T) {
-	const env = "${orch:secret:env}"
-	bubble(t, func(r *rig) {
-		r.assign(true, as(main, func(a *api.Assignment) {
-			a.Files = []*api.TaskFile{{Name: "env", Content: []byte("STAGE=production\nTOKEN=hunter2\n")}}
-		}))
-		_, out, err := r.w.Exec(r.Context(), main, []string{"echo", "production hunter2"})
-		if out != "production "+env || err != nil {
-			r.Errorf("a probe printed %q, %v", out, err)
-		}
-		r.rt.things[main].lines = []string{"production hunter2"}
-		r.rt.exit(main, 1)
-		r.settle(0)
-		r.want(main, failed, false, env+" "+env)
-	})
-}

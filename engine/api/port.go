@@ -5,6 +5,9 @@ import "slices"
 // PlainNetworkPort is the UDP port of networks that aren't encrypted. Unlike the others, it is the same on every node.
 const PlainNetworkPort = 4750
 
+// AnyPort stands for any TCP port, in the ports that a task has opened or has to open.
+const AnyPort = 0
+
 // ServedPorts returns the TCP ports on which all tasks of a service must listen for its routes and published ports.
 func ServedPorts(ports []*PortSpec, routes []*RouteSpec) (all []uint32) {
 	for _, p := range ports {

@@ -17,9 +17,6 @@ const (
 	RoleView   = "view"
 )
 
-// AnyPort stands for any TCP port, in the ports that a task has opened or has to open.
-const AnyPort = 0
-
 // Names of a Risk.
 const (
 	RiskEmptyData     = "empty-data"

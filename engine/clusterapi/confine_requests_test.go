@@ -126,7 +126,8 @@ func TestAPlanChecksTheGrantOfNotify(t *testing.T) {
 		require.ErrorContains(t, err, advice)
 		require.NotContains(t, err.Error(), "token")
 	}
-	require.NoError(t, errorOf(d.Plan(d.ci, declare("other", address))), "a blind plan opens no secret")
+	viewer := d.caller("viewer", api.RoleView)
+	require.NoError(t, errorOf(d.Plan(viewer, declare("other", address))), "a blind plan opens no secret")
 	require.NoError(t, errorOf(d.Plan(t.Context(), declare("s", address))), "an admin needs no grant")
 	d.allow(&api.Allowance{Grants: []string{"url:https://chat.test/team"}})
 	require.NoError(t, deploy())

@@ -126,11 +126,12 @@ func (c *privateCall) admit(request proto.Message) error {
 func (c *privateCall) show(response proto.Message) (proto.Message, error) {
 	v := c.server.Store.View()
 	if c.isLimited(v) && !redact.SpansStacks(response) {
-		var err error
-		response, err = redact.OnlyStacks(response, func(stack string) error { return access.MaySee(v, c.caller, stack) })
+		maySee := func(stack string) error { return access.MaySee(v, c.caller, stack) }
+		visible, err := redact.OnlyStacks(response, maySee)
 		if err != nil {
 			return nil, err
 		}
+		response = visible
 	}
 	isViewer := c.caller.Role == ca.Operator && !c.caller.Local && !mayDeploySomething(v.Operator(c.caller.ID))
 	if !c.isForLog && !(isViewer && c.onlyReads) {

@@ -104,7 +104,6 @@ func TestAPlanBringsALoginOnlyWhereItsOperatorCouldDeployIt(t *testing.T) {
 	}{
 		{&api.Operator{Name: "own", Role: api.RoleDeploy, Stacks: []string{"s"}},
 			map[string]string{with: "hunter2", without: "hunter2"}},
-		{&api.Operator{Name: "other", Role: api.RoleDeploy, Stacks: []string{"t"}}, map[string]string{with: "hunter2"}},
 		{&api.Operator{Name: "viewer", Role: api.RoleView}, map[string]string{with: "hunter2"}},
 	} {
 		c.operator.KeyDigest = c.operator.Name

@@ -96,11 +96,11 @@ func TestAPlanOfAnotherStackDoesNotDependOnSecrets(t *testing.T) {
 	require.Empty(t, must(plan(owner, right, nil)).Changes)
 	require.NotEmpty(t, must(plan(owner, "wrong", nil)).Changes)
 
-	for _, ctx := range []context.Context{viewer, other} {
-		hit, miss := must(plan(ctx, right, nil)), must(plan(ctx, "wrong", nil))
-		require.True(t, proto.Equal(hit, miss), "%v differs from %v", hit, miss)
-		require.Contains(t, strings.Join(hit.Warnings, "\n"), `assumes that secret "pw" is unchanged`)
-	}
+	hit, miss := must(plan(viewer, right, nil)), must(plan(viewer, "wrong", nil))
+	require.True(t, proto.Equal(hit, miss), "%v differs from %v", hit, miss)
+	require.Contains(t, strings.Join(hit.Warnings, "\n"), `assumes that secret "pw" is unchanged`)
+	_, err := plan(other, right, nil)
+	wantDenied(t, err)
 	for want, change := range map[string]func(*api.StackSpec, *api.TaskSpec){
 		"bytes, too many": func(_ *api.StackSpec, task *api.TaskSpec) { task.Env["PW"] += task.Env["PW"] + right },
 		"cannot read pw.age": func(s *api.StackSpec, _ *api.TaskSpec) {

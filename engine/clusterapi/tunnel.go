@@ -95,7 +95,7 @@ func (s *Server) connectToTask(
 	by := ca.From(ctx).ID
 	isNewEvent := s.History.Note(m.Repeats, &api.Event{
 		Time: now(), Index: v.Index(), Scope: api.ScopeTask, Type: "task.opened", Stack: stack, Service: service,
-		Task: t.Id, Node: t.NodeId, Message: by + ": " + m.Purpose,
+		Task: t.Id, Node: t.NodeId, Message: by + ": " + briefPurposeOf(m),
 	})
 	if isNewEvent { // events are only in memory, and the engine's log outlives them
 		s.Logger.Info("an operator has entered a task", "operator", by, "task", t.Id, "node", n.GetName(),

@@ -15,8 +15,8 @@ const Withheld = "(private)"
 // minSecret is the length of the shortest secret that is looked for in configs. Most files contain a shorter one.
 const minSecret = 4
 
-// IsSensitive reports whether no plan may show a config, which may be nil: it has private = True, or contains one of the
-// values of its stack's secrets.
+// IsSensitive reports whether no plan may show a config, which may be nil: it has private = True, or contains one of
+// the values of its stack's secrets.
 func IsSensitive(c *api.ConfigSpec, secrets [][]byte) bool {
 	return c.GetPrivate() || slices.ContainsFunc(secrets, func(value []byte) bool {
 		value = bytes.TrimSpace(value)

@@ -32,7 +32,7 @@ type Concealer struct {
 // private is a text, and the placeholder that stands for it.
 type private struct{ text, placeholder string }
 
-// AddValue makes Conceal replace a value and each of its lines. If a value is added twice, the later placeholder counts.
+// AddValue makes Conceal replace a value and each of its lines. If one is added twice, the later placeholder counts.
 func (c *Concealer) AddValue(value, placeholder string) {
 	for _, form := range forms(value) {
 		c.values = append(c.values, private{form, placeholder})

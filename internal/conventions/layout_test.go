@@ -264,10 +264,12 @@ var may = map[string][]string{
 		"engine/api", "engine/control/rollout", "engine/spec", "engine/state", "internal/traffic",
 	},
 	"engine/monitor/review/reviewloop": {"engine/api", "engine/control/loop", "engine/monitor/review", "engine/state"},
-	"engine/monitor/trace":             {"engine/api", "engine/control/rollout", "engine/state"},
+	"engine/monitor/trace": {
+		"engine/api", "engine/control/rollout", "engine/state", "engine/security/redact",
+	},
 	"engine/monitor/webhook": {
 		"engine/api", "engine/security/seal", "engine/state", "engine/monitor/trace", "engine/control/loop",
-		"engine/security/outbound", "engine/spec", "engine/monitor/event",
+		"engine/security/outbound", "engine/spec", "engine/monitor/event", "engine/security/redact",
 	},
 
 	"engine/simulate": {
@@ -284,7 +286,7 @@ var may = map[string][]string{
 
 	"engine/clusterapi": {
 		"engine/backup/target", "engine/control/scale",
-		"engine/security/registry", "engine/security/confine",
+		"engine/security/registry", "engine/security/confine", "engine/security/redact",
 		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/security/grants", "engine/control/console",
 		"engine/image/keep", "engine/backup", "engine/volume/drain", "engine/verdict", "engine/volume/risk",

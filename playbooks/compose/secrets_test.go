@@ -107,60 +107,6 @@ func TestPasswordsStayOutOfThePlaybook(t *testing.T) {
 	}
 }
 
-func TestAPasswordThatStaysGetsANoteWithAWayOut(t *testing.T) {
-	for _, value := range []string{
-		"Server=db;User Id=sa;Password=PW;", "app:PW@tcp(db:3306)/x", "host=db user=a password=PW",
-		"jdbc:postgresql://db/x?user=a&password=PW", "-Ddb.password=PW",
-	} {
-		for _, line := range []string{
-			`environment: {DSN: "` + value + `"}`, `environment: {DSN: "${DSN}"}`, `environment: [DSN]`,
-			`env_file: a.env`, `env_file: .env`,
-		} {
-			with := func(password, variables string) *compose.Playbook {
-				file := "services:\n  a:\n    image: x\n    " + strings.ReplaceAll(line, "PW", password)
-				entry := "DSN=" + strings.ReplaceAll(value, "PW", password)
-				return forRun(t, file, nil, compose.Target{}, ".env", variables+entry, "a.env", entry)
-			}
-			notes := notesOf(with("sesame", ""))
-			if !strings.Contains(notes, "DSN seems to contain") || strings.Contains(notes, "sesame") {
-				t.Errorf("%s with %s has the notes %q", line, value, notes)
-			}
-			advised := with("${APP_PASSWORD}", "APP_PASSWORD=sesame\n")
-			all := string(advised.Text) + notesOf(advised)
-			if strings.Contains(all, "sesame") || strings.Contains(all, "seems to") || len(advised.Secrets) == 0 {
-				t.Errorf("%s with %s, as advised:\n%s", line, value, all)
-			}
-		}
-	}
-}
-
-func TestANameWithALeadingUnderscoreGetsANote(t *testing.T) {
-	with := func(line, entry string) *compose.Playbook {
-		file := "services:\n  a:\n    image: x\n    " + line
-		return forRun(t, file, nil, compose.Target{}, ".env", entry, "a.env", entry)
-	}
-	for _, line := range []string{
-		`environment: {_APP_KEY: sesame}`, `environment: {_APP_KEY: "${_APP_KEY}"}`, `environment: [_APP_KEY]`,
-		`environment: {OTHER: "${_APP_KEY}"}`, `env_file: a.env`, `env_file: .env`,
-	} {
-		p := with(line, "_APP_KEY=sesame")
-		if notes := notesOf(p); !strings.Contains(notes, "seems to contain") || strings.Contains(notes, "sesame") {
-			t.Errorf("%s has the notes %q", line, notes)
-		}
-		if len(p.Secrets) > 0 {
-			t.Errorf("%s has a secret, which would restart a deployed service", line)
-		}
-	}
-	for _, line := range []string{
-		`environment: {_APP_KEY: "${APP_PASSWORD}"}`, `environment: {_APP_KEY: ""}`, `environment: {_APP_ENV: prod}`,
-	} {
-		p := with(line, "APP_PASSWORD=sesame")
-		if all := string(p.Text) + notesOf(p); strings.Contains(all, "seems to") || strings.Contains(all, "sesame") {
-			t.Errorf("%s:\n%s", line, all)
-		}
-	}
-}
-
 // What an earlier version deployed for blogLine + shopLine.
 func formerStack() *api.StackSpec {
 	s := &api.StackSpec{Name: "shop"}

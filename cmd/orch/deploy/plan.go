@@ -219,8 +219,8 @@ func planFor(
 			fmt.Fprintln(cmd.ErrOrStderr(), w)
 		}
 		plan = &api.Plan{
-			Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Spec: spec.WithoutSensitive(r.Spec, knownSecrets(r)),
-			Builds: firstBuilds(r.Spec), Reaches: confine.Reaches(r.Spec),
+			Stack: r.Spec.Name, Changes: spec.Changes(nil, r.Spec), Builds: firstBuilds(r.Spec),
+			Spec: spec.WithoutSensitive(r.Spec, knownSecrets(r)), Reaches: confine.Reaches(r.Spec),
 		}
 		if clients.HidesValues(ctx) {
 			plan = redact.Fields(plan)

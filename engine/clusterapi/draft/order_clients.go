@@ -79,7 +79,7 @@ func (b *Builder) orderByClients(
 	return orderChoice{order: api.OrderStopFirst, keepsMark: true}
 }
 
-// hadClientsLately reports whether the tasks before a service's present ones had clients, who may not have called since.
+// hadClientsLately reports whether a service's previous tasks had clients, who may not have called since.
 func hadClientsLately(svc *api.Service, now time.Time) bool {
 	update := svc.GetSpec().GetUpdate()
 	hadClients := update.GetOverlapIfServing() && update.Order == api.OrderStartFirst

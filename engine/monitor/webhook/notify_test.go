@@ -98,6 +98,11 @@ func TestEventsArrive(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := &cluster{State: state.New(), news: make(chan struct{})}
+		release := &api.Release{Stack: "shop", Spec: &api.StackSpec{Name: "shop"}}
+		put := &api.Command_PutRelease{PutRelease: &api.PutRelease{Release: release}}
+		if _, err := c.Propose(t.Context(), &api.Command{Kind: put}); err != nil {
+			t.Fatal(err)
+		}
 		s := &site{status: http.StatusOK}
 		lead := func() (stop func()) {
 			ctx, cancel := context.WithCancel(t.Context())

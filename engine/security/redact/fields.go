@@ -53,8 +53,8 @@ var valueFields = map[protoreflect.Name]string{
 
 // proseFields are the names of the fields of class prose, in any message.
 var proseFields = strings.Fields(`advice amended args broken cause declares deploy_refusal doing error fix held hold_why
-	last_failure message note problem reason reasons recheck_reason refusals reload_error reverts safe_advice stop_reason
-	text waits_for warning warnings`)
+	last_failure message note problem reason reasons recheck_reason refusals reload_error reverts safe_advice
+	stop_reason text waits_for warning warnings`)
 
 func classOf(f protoreflect.FieldDescriptor) class {
 	if slices.Contains(strings.Fields(valueFields[f.ContainingMessage().Name()]), string(f.Name())) {

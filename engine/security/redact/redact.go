@@ -69,7 +69,7 @@ func (r *Redactor) redact(m protoreflect.Message, stack string) {
 			return
 		}
 	case *api.Event:
-		r.shortenEvent(m)
+		r.withholdIfOutdated(m)
 	}
 	for f := range m.Range {
 		switch {
@@ -121,21 +121,14 @@ func (r *Redactor) isPublished(stack string, c *api.ConfigSpec) bool {
 	return r.published[stack][c.Digest]
 }
 
-// shortenEvent removes the parts of a message whose values the state doesn't have.
-func (r *Redactor) shortenEvent(e *api.Event) {
-	if e.Type == "task.opened" { // "OPERATOR: PROGRAM ARGUMENTS"
-		by, command, _ := strings.Cut(e.Message, ": ")
-		if program, _, hasArguments := strings.Cut(command, " "); hasArguments {
-			e.Message = by + ": " + program + " ..."
-		}
-		return
-	}
-	isStackItself := strings.HasPrefix(e.Type, "stack.") || e.Scope == api.ScopeVolume // these quote no task
-	if e.Stack == "" || e.Message == "" || isStackItself || r.onlyFields {
+// withholdIfOutdated removes the message of an event if the state no longer has the values that it may quote.
+func (r *Redactor) withholdIfOutdated(e *api.Event) {
+	quotesNoTask := strings.HasPrefix(e.Type, "stack.") || e.Scope == api.ScopeVolume
+	if e.Stack == "" || e.Message == "" || quotesNoTask || r.onlyFields {
 		return
 	}
 	kept := r.View.Releases(e.Stack)
 	if len(kept) == 0 || (e.Index != 0 && e.Time.AsTime().Before(kept[0].CreatedAt.AsTime())) {
-		e.Message = spec.Withheld // it may quote a release that is gone
+		e.Message = spec.Withheld
 	}
 }
