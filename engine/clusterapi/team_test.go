@@ -116,7 +116,7 @@ func TestAPlanOfAnotherStackDoesNotDependOnSecrets(t *testing.T) {
 	}
 
 	declare(nil) // a release without changes proposes nothing, so that isn't where it can be refused
-	_, err := d.Apply(other, connect.NewRequest(&api.ApplyRequest{Bundle: bundle, Secrets: given(right)}))
+	_, err = d.Apply(other, connect.NewRequest(&api.ApplyRequest{Bundle: bundle, Secrets: given(right)}))
 	wantDenied(t, err)
 }
 
