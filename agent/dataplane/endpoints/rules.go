@@ -125,7 +125,7 @@ func (t *table) routeFor(s *api.EndpointService, on scheme, rule *api.Rule, targ
 // ruleOf returns the settings of a route, with the contents of the secrets and configs that they name.
 func (t *table) ruleOf(s *api.EndpointService, r *api.RouteSpec) *api.Rule {
 	rule := &api.Rule{
-		Host: r.Host, Path: r.Path, StripPath: r.StripPath, Headers: r.Headers, RequestHeaders: r.RequestHeaders,
+		Host: r.Host, Path: r.Path, StripPath: r.StripPath, Headers: r.Headers, RequestHeaders: requestHeaders(s, r),
 		Allow: r.Allow, MaxBody: r.MaxBody, Timeout: r.Timeout, Closed: s.Idle, Prefix: r.Prefix,
 		AccessLog: r.AccessLog, Tracing: t.routing.Tracing,
 	}
