@@ -1349,16 +1349,17 @@ func (x *ImageRights) GetNames() []string {
 
 // TaskNetwork is a network as one task joins it.
 type TaskNetwork struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spec          *NetworkSpec           `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // stack/name; an external network has neither this nor the fields below
-	Vni           uint32                 `protobuf:"varint,3,opt,name=vni,proto3" json:"vni,omitempty"`
-	Subnet        string                 `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`   // CIDR; its first address is the host's own
-	Address       string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"` // the task's
-	Mtu           int32                  `protobuf:"varint,6,opt,name=mtu,proto3" json:"mtu,omitempty"`
-	HasHostname   bool                   `protobuf:"varint,7,opt,name=has_hostname,json=hasHostname,proto3" json:"has_hostname,omitempty"` // the task's host name resolves to this address alone
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Spec            *NetworkSpec           `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	Id              string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // stack/name; an external network has neither this nor the fields below
+	Vni             uint32                 `protobuf:"varint,3,opt,name=vni,proto3" json:"vni,omitempty"`
+	Subnet          string                 `protobuf:"bytes,4,opt,name=subnet,proto3" json:"subnet,omitempty"`   // CIDR; its first address is the host's own
+	Address         string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"` // the task's
+	Mtu             int32                  `protobuf:"varint,6,opt,name=mtu,proto3" json:"mtu,omitempty"`
+	HasHostname     bool                   `protobuf:"varint,7,opt,name=has_hostname,json=hasHostname,proto3" json:"has_hostname,omitempty"`               // the task's host name resolves to this address alone
+	BlocksLinkLocal bool                   `protobuf:"varint,8,opt,name=blocks_link_local,json=blocksLinkLocal,proto3" json:"blocks_link_local,omitempty"` // for the task's address, as in Endpoint
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TaskNetwork) Reset() {
@@ -1436,6 +1437,13 @@ func (x *TaskNetwork) GetMtu() int32 {
 func (x *TaskNetwork) GetHasHostname() bool {
 	if x != nil {
 		return x.HasHostname
+	}
+	return false
+}
+
+func (x *TaskNetwork) GetBlocksLinkLocal() bool {
+	if x != nil {
+		return x.BlocksLinkLocal
 	}
 	return false
 }
@@ -1771,15 +1779,16 @@ func (x *EndpointRouting) GetDraining() bool {
 
 // EndpointNetwork is a network across hosts.
 type EndpointNetwork struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // stack/name
-	Vni           uint32                 `protobuf:"varint,2,opt,name=vni,proto3" json:"vni,omitempty"`
-	Subnet        string                 `protobuf:"bytes,3,opt,name=subnet,proto3" json:"subnet,omitempty"`
-	Encrypted     bool                   `protobuf:"varint,4,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
-	Internal      bool                   `protobuf:"varint,5,opt,name=internal,proto3" json:"internal,omitempty"`
-	Mtu           int32                  `protobuf:"varint,6,opt,name=mtu,proto3" json:"mtu,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // stack/name
+	Vni             uint32                 `protobuf:"varint,2,opt,name=vni,proto3" json:"vni,omitempty"`
+	Subnet          string                 `protobuf:"bytes,3,opt,name=subnet,proto3" json:"subnet,omitempty"`
+	Encrypted       bool                   `protobuf:"varint,4,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	Internal        bool                   `protobuf:"varint,5,opt,name=internal,proto3" json:"internal,omitempty"`
+	Mtu             int32                  `protobuf:"varint,6,opt,name=mtu,proto3" json:"mtu,omitempty"`
+	BlocksLinkLocal bool                   `protobuf:"varint,7,opt,name=blocks_link_local,json=blocksLinkLocal,proto3" json:"blocks_link_local,omitempty"` // nothing on it may reach 169.254.0.0/16
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EndpointNetwork) Reset() {
@@ -1852,6 +1861,13 @@ func (x *EndpointNetwork) GetMtu() int32 {
 		return x.Mtu
 	}
 	return 0
+}
+
+func (x *EndpointNetwork) GetBlocksLinkLocal() bool {
+	if x != nil {
+		return x.BlocksLinkLocal
+	}
+	return false
 }
 
 // EndpointNode holds the addresses at which other nodes reach a node's tasks.
@@ -2235,11 +2251,13 @@ type Endpoint struct {
 	Slow       bool                   `protobuf:"varint,25,opt,name=slow,proto3" json:"slow,omitempty"`                                                                                   // it is starting, and gets traffic while no task is ready
 	AsksDocker bool                   `protobuf:"varint,21,opt,name=asks_docker,json=asksDocker,proto3" json:"asks_docker,omitempty"`                                                     // it has TaskSpec.docker_aliases
 	// The following are only set if its version has roles, or if it is slow.
-	RoleSince     map[string]uint64 `protobuf:"bytes,22,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Task
-	Stopping      bool              `protobuf:"varint,23,opt,name=stopping,proto3" json:"stopping,omitempty"`
-	Unreachable   bool              `protobuf:"varint,24,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // as in Task
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RoleSince   map[string]uint64 `protobuf:"bytes,22,rep,name=role_since,json=roleSince,proto3" json:"role_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // as in Task
+	Stopping    bool              `protobuf:"varint,23,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	Unreachable bool              `protobuf:"varint,24,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // as in Task
+	// Its addresses may not reach 169.254.0.0/16, even on the networks of other stacks.
+	BlocksLinkLocal bool `protobuf:"varint,26,opt,name=blocks_link_local,json=blocksLinkLocal,proto3" json:"blocks_link_local,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Endpoint) Reset() {
@@ -2387,6 +2405,13 @@ func (x *Endpoint) GetStopping() bool {
 func (x *Endpoint) GetUnreachable() bool {
 	if x != nil {
 		return x.Unreachable
+	}
+	return false
+}
+
+func (x *Endpoint) GetBlocksLinkLocal() bool {
+	if x != nil {
+		return x.BlocksLinkLocal
 	}
 	return false
 }
@@ -6753,7 +6778,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"task_moves\x18\x03 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\ttaskMoves\"I\n" +
 	"\vImageRights\x12\x1a\n" +
 	"\x03ids\x18\x01 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x03ids\x12\x1e\n" +
-	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\xca\x01\n" +
+	"\x05names\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x05names\"\x80\x02\n" +
 	"\vTaskNetwork\x12(\n" +
 	"\x04spec\x18\x01 \x01(\v2\x14.orch.v1.NetworkSpecR\x04spec\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -6761,7 +6786,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06subnet\x18\x04 \x01(\tR\x06subnet\x12\x18\n" +
 	"\aaddress\x18\x05 \x01(\tR\aaddress\x12\x10\n" +
 	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\x12+\n" +
-	"\fhas_hostname\x18\a \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\vhasHostname\"\xc5\x05\n" +
+	"\fhas_hostname\x18\a \x01(\bB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\vhasHostname\x124\n" +
+	"\x11blocks_link_local\x18\b \x01(\bB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\x0fblocksLinkLocal\"\xc5\x05\n" +
 	"\tEndpoints\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x124\n" +
@@ -6795,14 +6821,15 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x10public_http_port\x18\x06 \x01(\rB\x04\x88\xb5\x18\vR\x0epublicHttpPort\x120\n" +
 	"\x11public_https_port\x18\a \x01(\rB\x04\x88\xb5\x18\vR\x0fpublicHttpsPort\x12<\n" +
 	"\vmaintenance\x18\b \x03(\v2\x14.orch.v1.MaintenanceB\x04\x88\xb5\x18\vR\vmaintenance\x12 \n" +
-	"\bdraining\x18\t \x01(\bB\x04\x88\xb5\x18\vR\bdraining\"\x97\x01\n" +
+	"\bdraining\x18\t \x01(\bB\x04\x88\xb5\x18\vR\bdraining\"\xcd\x01\n" +
 	"\x0fEndpointNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03vni\x18\x02 \x01(\rR\x03vni\x12\x16\n" +
 	"\x06subnet\x18\x03 \x01(\tR\x06subnet\x12\x1c\n" +
 	"\tencrypted\x18\x04 \x01(\bR\tencrypted\x12\x1a\n" +
 	"\binternal\x18\x05 \x01(\bR\binternal\x12\x10\n" +
-	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\"\x92\x03\n" +
+	"\x03mtu\x18\x06 \x01(\x05R\x03mtu\x124\n" +
+	"\x11blocks_link_local\x18\a \x01(\bB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\x0fblocksLinkLocal\"\x92\x03\n" +
 	"\fEndpointNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05relay\x18\x02 \x01(\tR\x05relay\x12\x18\n" +
@@ -6865,7 +6892,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fNamedSinceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf9\x05\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xaf\x06\n" +
 	"\bEndpoint\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
@@ -6889,7 +6916,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\n" +
 	"role_since\x18\x16 \x03(\v2 .orch.v1.Endpoint.RoleSinceEntryB\x04\x88\xb5\x18\fR\troleSince\x12 \n" +
 	"\bstopping\x18\x17 \x01(\bB\x04\x88\xb5\x18\fR\bstopping\x12&\n" +
-	"\vunreachable\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\vunreachable\x1a<\n" +
+	"\vunreachable\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\vunreachable\x124\n" +
+	"\x11blocks_link_local\x18\x1a \x01(\bB\b\x88\xb5\x18\x0f\x98\xb5\x18\x01R\x0fblocksLinkLocal\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

@@ -2036,9 +2036,11 @@ type PortSpec struct {
 	// that can't do that.
 	KeepClientAddress bool   `protobuf:"varint,8,opt,name=keep_client_address,json=keepClientAddress,proto3" json:"keep_client_address,omitempty"`
 	Role              string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"` // the published port leads to the tasks with this role, instead of the ready ones
-	Origin            string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The playbook has said keep_client_address = False. With neither field, the engine keeps the address where it can.
+	HidesClientAddress bool   `protobuf:"varint,10,opt,name=hides_client_address,json=hidesClientAddress,proto3" json:"hides_client_address,omitempty"`
+	Origin             string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *PortSpec) Reset() {
@@ -2132,6 +2134,13 @@ func (x *PortSpec) GetRole() string {
 		return x.Role
 	}
 	return ""
+}
+
+func (x *PortSpec) GetHidesClientAddress() bool {
+	if x != nil {
+		return x.HidesClientAddress
+	}
+	return false
 }
 
 func (x *PortSpec) GetOrigin() string {
@@ -4984,7 +4993,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\rR\x06target\x12\x1a\n" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x17\n" +
-	"\ahost_ip\x18\x04 \x01(\tR\x06hostIp\"\xac\x02\n" +
+	"\ahost_ip\x18\x04 \x01(\tR\x06hostIp\"\xec\x02\n" +
 	"\bPortSpec\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\rR\x06target\x12\x18\n" +
 	"\apublish\x18\x02 \x01(\rR\apublish\x12\x1a\n" +
@@ -4994,7 +5003,9 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x0eproxy_protocol\x18\x06 \x01(\bR\rproxyProtocol\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
 	"\x13keep_client_address\x18\b \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\x11keepClientAddress\x12\x18\n" +
-	"\x04role\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12\x16\n" +
+	"\x04role\x18\t \x01(\tB\x04\x88\xb5\x18\fR\x04role\x12>\n" +
+	"\x14hides_client_address\x18\n" +
+	" \x01(\bB\f\x88\xb5\x18\x0f\x90\xb5\x18\x01\x98\xb5\x18\x01R\x12hidesClientAddress\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xc5\x03\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x16\n" +

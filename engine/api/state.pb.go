@@ -592,12 +592,14 @@ func (x *LoginRole) GetStacks() []string {
 // Trust is the cluster's CA. During a rotation there are two roots: `next` is trusted
 // but doesn't sign yet; `previous` no longer signs but is still trusted.
 type Trust struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Current       *Root                  `protobuf:"bytes,1,opt,name=current,proto3" json:"current,omitempty"`
-	Next          *Root                  `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	Previous      *Root                  `protobuf:"bytes,3,opt,name=previous,proto3" json:"previous,omitempty"`
-	Bridges       [][]byte               `protobuf:"bytes,4,rep,name=bridges,proto3" json:"bridges,omitempty"` // DER: the current root's key signed by older roots, newest first
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`     // start of the rotation's current step
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Current  *Root                  `protobuf:"bytes,1,opt,name=current,proto3" json:"current,omitempty"`
+	Next     *Root                  `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	Previous *Root                  `protobuf:"bytes,3,opt,name=previous,proto3" json:"previous,omitempty"`
+	Bridges  [][]byte               `protobuf:"bytes,4,rep,name=bridges,proto3" json:"bridges,omitempty"` // DER: the current root's key signed by older roots, newest first
+	Since    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`     // start of the rotation's current step
+	// No operator has asked for the rotation in progress, so it must lock nobody out.
+	Automatic     bool `protobuf:"varint,6,opt,name=automatic,proto3" json:"automatic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,10 +669,18 @@ func (x *Trust) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Trust) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
+}
+
 type Root struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificate   []byte                 `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"` // DER
 	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                 // PKCS #8, sealed with the data key
+	Exposed       bool                   `protobuf:"varint,3,opt,name=exposed,proto3" json:"exposed,omitempty"`        // a host that is no longer an engine has had the key; Apply sets it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -717,6 +727,13 @@ func (x *Root) GetKey() []byte {
 		return x.Key
 	}
 	return nil
+}
+
+func (x *Root) GetExposed() bool {
+	if x != nil {
+		return x.Exposed
+	}
+	return false
 }
 
 // RemovedNode is a node that was removed at `at`: its earlier certificates are revoked.
@@ -7288,16 +7305,18 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\tLoginRole\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
-	"\x06stacks\x18\x03 \x03(\tR\x06stacks\"\xca\x01\n" +
+	"\x06stacks\x18\x03 \x03(\tR\x06stacks\"\xee\x01\n" +
 	"\x05Trust\x12'\n" +
 	"\acurrent\x18\x01 \x01(\v2\r.orch.v1.RootR\acurrent\x12!\n" +
 	"\x04next\x18\x02 \x01(\v2\r.orch.v1.RootR\x04next\x12)\n" +
 	"\bprevious\x18\x03 \x01(\v2\r.orch.v1.RootR\bprevious\x12\x18\n" +
 	"\abridges\x18\x04 \x03(\fR\abridges\x120\n" +
-	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\":\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\"\n" +
+	"\tautomatic\x18\x06 \x01(\bB\x04\x88\xb5\x18\x0fR\tautomatic\"Z\n" +
 	"\x04Root\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\fR\x03key\"\xa8\x01\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1e\n" +
+	"\aexposed\x18\x03 \x01(\bB\x04\x88\xb5\x18\x0fR\aexposed\"\xa8\x01\n" +
 	"\vRemovedNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x1c\n" +

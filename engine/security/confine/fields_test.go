@@ -73,7 +73,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"HostPort":      {examined: "port protocol", harmless: "target host_ip"},
 	"PortSpec": {
 		examined: "publish protocol mode host_ip",
-		harmless: "target proxy_protocol name keep_client_address role",
+		harmless: "target proxy_protocol name keep_client_address hides_client_address role",
 	},
 	"Mount": {
 		examined: "type source read_only create",
