@@ -108,6 +108,9 @@ func (n *Networks) Attach(t *api.TaskNetwork) error {
 	return nil
 }
 
+// BlockLinkLocal implements docker.Plane.
+func (n *Networks) BlockLinkLocal(address string) error { return n.firewall.BlockStartingTask(address) }
+
 // tend restores firewall rules and routes that other programs removed, and renews the mesh's key.
 func (n *Networks) tend(log *slog.Logger) {
 	n.firewall.Check()

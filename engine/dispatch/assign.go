@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/security/outbound"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -112,6 +113,7 @@ func (b builder) addNetworks(as *api.Assignment, svc *api.Service, t *api.Task) 
 		if n := b.view.Network(state.NetworkID(svc.Stack, name)); n != nil {
 			as.Networks = append(as.Networks, &api.TaskNetwork{
 				Spec: n.Spec, Id: n.Id, Vni: n.Vni, Subnet: n.Subnet, Address: t.Addresses[name], Mtu: n.Mtu,
+				BlocksLinkLocal: outbound.BlocksLinkLocal(b.view, svc.Stack),
 			})
 		} else if external := b.view.DeclaredNetwork(svc, name); external != nil { // Docker's networks have no rows
 			as.Networks = append(as.Networks, &api.TaskNetwork{Spec: external})

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/security/outbound"
 	"orch/engine/state"
 )
 
@@ -40,6 +41,13 @@ func (t *table) markAffectedRows(v state.View, d state.Delta) {
 				t.markServiceOutdated(svc.Id)
 			}
 		}
+		t.markIfBlockChanged(v, changed.Name)
+	case *api.Release:
+		t.markIfBlockChanged(v, changed.Stack)
+	case *api.Allowance:
+		for _, st := range v.Stacks() {
+			t.markIfBlockChanged(v, st.Name)
+		}
 	case *api.Network:
 		if isCreatedOrDeleted(d) { // otherwise, only another address was assigned
 			t.markOutdated(networksGroup, rowKey{networkRow, changed.Id})
@@ -48,6 +56,27 @@ func (t *table) markAffectedRows(v state.View, d state.Delta) {
 		t.markOutdated(routingGroup, rowKey{certificateRow, changed.Name})
 	case *api.RouteSettings, *api.TicketKeys:
 		t.markOutdated(routingGroup, rowKey{kind: routingRow})
+	}
+}
+
+// markIfBlockChanged marks the networks and the tasks of a stack if it has gained or lost link-local addresses.
+func (t *table) markIfBlockChanged(v state.View, stack string) {
+	isBlocked := outbound.BlocksLinkLocal(v, stack)
+	if isBlocked == t.blockedStacks[stack] {
+		return
+	}
+	if isBlocked {
+		t.blockedStacks[stack] = true
+	} else {
+		delete(t.blockedStacks, stack)
+	}
+	for _, n := range v.Networks() {
+		if n.Stack == stack {
+			t.markOutdated(networksGroup, rowKey{networkRow, n.Id})
+		}
+	}
+	for _, svc := range v.ServicesOf(stack) {
+		t.markTasksOutdated(v, svc.Id)
 	}
 }
 

@@ -38,6 +38,8 @@ type rig struct {
 	key       seal.Key
 	d         *dispatch.Dispatcher
 	server    *httptest.Server
+
+	confinedTo string // of the releases that deploy commits
 }
 
 // gate is the dispatcher's store: it counts reports, and can delay or refuse them.
@@ -315,7 +317,7 @@ func (r *rig) deploy(n int) {
 		Mounts:  []*api.Mount{{Type: "volume", Source: "vol", Target: "/v"}},
 	}
 	r.do(&api.Command{Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
-		Release: &api.Release{Stack: "web", BundleHash: "b", Spec: &api.StackSpec{
+		Release: &api.Release{Stack: "web", BundleHash: "b", ConfinedTo: r.confinedTo, Spec: &api.StackSpec{
 			Name:     "web",
 			Services: []*api.ServiceSpec{{Name: "app", Mode: "replicated", Replicas: int32(n), Task: task}},
 			Configs:  []*api.ConfigSpec{{Name: "conf", Content: []byte("x=1"), Digest: "d1"}},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/security/outbound"
 	"orch/engine/state"
 )
 
@@ -39,7 +40,7 @@ func (b builder) buildRows(rows ...rowKey) *api.Endpoints {
 		case serviceRow:
 			putOrRemove(&m.Services, b.service(v.Service(r.id)), &m.RemovedServices, r.id)
 		case networkRow:
-			putOrRemove(&m.Networks, endpointNetwork(v.Network(r.id)), &m.RemovedNetworks, r.id)
+			putOrRemove(&m.Networks, endpointNetwork(v, v.Network(r.id)), &m.RemovedNetworks, r.id)
 		case certificateRow:
 			putOrRemove(&m.Certificates, b.certificate(v.Certificate(r.id)), &m.RemovedCertificates, r.id)
 		case routingRow:
@@ -63,13 +64,13 @@ func putOrRemove[T any](put *[]*T, row *T, removed *[]string, id string) {
 }
 
 // endpointNetwork returns a network's row of the table, or nil for nil.
-func endpointNetwork(n *api.Network) *api.EndpointNetwork {
+func endpointNetwork(v state.View, n *api.Network) *api.EndpointNetwork {
 	if n == nil {
 		return nil
 	}
 	return &api.EndpointNetwork{
 		Id: n.Id, Vni: n.Vni, Subnet: n.Subnet, Encrypted: n.Spec.GetEncrypted(), Internal: n.Spec.GetInternal(),
-		Mtu: n.Mtu,
+		Mtu: n.Mtu, BlocksLinkLocal: outbound.BlocksLinkLocal(v, n.Stack),
 	}
 }
 
@@ -134,6 +135,7 @@ func endpointOf(v state.View, t *api.Task) *api.Endpoint {
 		Unready:    state.IsUnready(t) && v.Service(t.ServiceId).GetSpec().GetServeUnready(),
 		AsksDocker: len(task.GetDockerAliases()) > 0,
 	}
+	e.BlocksLinkLocal = outbound.BlocksLinkLocal(v, v.Service(t.ServiceId).GetStack())
 	// Nodes only need these to choose among the tasks with a role, or among slow ones, whose health checks time out.
 	if len(task.GetRoles()) > 0 || e.Slow {
 		e.RoleSince = t.RoleSince

@@ -19,7 +19,8 @@ type table struct {
 	// authServices has the ids that routes have named as forward_auth. They are never forgotten, because such a service
 	// may not exist yet, or be deleted and declared again.
 	authServices    map[string]bool
-	deletedServices []string // their groups stay until the removal of their rows is sent
+	deletedServices []string        // their groups stay until the removal of their rows is sent
+	blockedStacks   map[string]bool // those whose rows block link-local addresses
 
 	// What the next refresh has to do:
 	outdated map[rowKey]*rowGroup
@@ -61,7 +62,10 @@ type topicJoin struct {
 func newTable(v state.View) *table {
 	t := &table{
 		groups: map[string]*rowGroup{}, topics: map[topic]*topicContent{}, authServices: map[string]bool{},
-		outdated: map[rowKey]*rowGroup{},
+		blockedStacks: map[string]bool{}, outdated: map[rowKey]*rowGroup{},
+	}
+	for _, st := range v.Stacks() {
+		t.markIfBlockChanged(v, st.Name)
 	}
 	t.addGroup(networksGroup, topic{kind: clusterTopic})
 	for _, n := range v.Networks() {

@@ -191,6 +191,7 @@ var may = map[string][]string{
 		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale", "engine/security/access",
 		"engine/certs",             // which pair a route with its own certificate serves
 		"engine/control/reconcile", // which other passwords a database accepts
+		"engine/security/outbound", // which stacks may reach link-local addresses
 	},
 	"engine/dispatch/tunnel": {"engine/api", "engine/api/apiconnect"},
 

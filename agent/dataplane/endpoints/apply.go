@@ -17,6 +17,8 @@ type desired struct {
 	local            map[string]Local
 	published        *api.Published
 	internal         []*api.InternalNetwork
+	blockedNetworks  []uint32 // from link-local addresses
+	blockedTasks     map[string]bool
 	inbound          *api.Inbound
 	gateways         []string
 	autoscaledStacks map[string]bool
@@ -82,6 +84,7 @@ func (p *Controller) beginApply() (want desired, hasTable bool) {
 	p.ports().releaseRemoved(t.services)
 	inside := t.inside(p.Node, p.local, p.ports()) // assigns the ports that the namespaces below refer to
 	want.internal = t.internal(inside)
+	want.blockedNetworks, want.blockedTasks = t.blockedFromLinkLocal(p.Node)
 	want.published.Routes = append(want.published.Routes, inside...)
 	if p.Overlay != nil {
 		want.overlay = t.overlay(p.Node)
@@ -102,6 +105,7 @@ func (p *Controller) beginApply() (want desired, hasTable bool) {
 func (p *Controller) prepareHost(want desired) (ok bool) {
 	if p.Firewall != nil {
 		p.Firewall.Internal(want.internal) // first, as it finds out whether an earlier agent has redirected DNS
+		p.Firewall.BlockLinkLocal(want.blockedNetworks, want.blockedTasks)
 	}
 	movesDNS := p.usesSpareDNSPort(want.published)
 	if movesDNS {

@@ -20,6 +20,7 @@ func (nowhere) Publish(*api.Published) error                     { return nil }
 func (nowhere) Resolve(*api.Names) error                         { return nil }
 func (nowhere) InFlight(map[string]bool) *api.InFlightResponse   { return nil }
 func (nowhere) Overlay(*api.Overlay)                             {}
+func (nowhere) BlockLinkLocal([]uint32, map[string]bool)         {}
 func (nowhere) Internal([]*api.InternalNetwork)                  {}
 func (nowhere) Virtual([]*api.Namespace) (map[string]bool, bool) { return nil, false }
 

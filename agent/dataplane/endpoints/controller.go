@@ -33,8 +33,11 @@ type Virtualizer interface {
 	Virtual([]*api.Namespace) (settled map[string]bool, again bool)
 }
 
-// Firewall isolates internal networks from this host.
-type Firewall interface{ Internal([]*api.InternalNetwork) }
+// Firewall isolates internal networks from this host, and keeps networks and tasks from link-local addresses.
+type Firewall interface {
+	Internal([]*api.InternalNetwork)
+	BlockLinkLocal(networks []uint32, tasks map[string]bool)
+}
 
 // Admitter makes the host's own firewall admit orch's traffic.
 type Admitter interface{ Admit(*api.Inbound) }

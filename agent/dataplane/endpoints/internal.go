@@ -23,6 +23,23 @@ func (t *table) internal(inside []*api.Route) (all []*api.InternalNetwork) {
 	return all
 }
 
+// blockedFromLinkLocal returns the VNIs of the networks that may not reach link-local addresses, and for each address
+// of a node's tasks whether that applies to it.
+func (t *table) blockedFromLinkLocal(node string) (networks []uint32, tasks map[string]bool) {
+	for _, n := range t.networks {
+		if n.BlocksLinkLocal {
+			networks = append(networks, n.Vni)
+		}
+	}
+	tasks = map[string]bool{}
+	for _, e := range t.byNode[node] {
+		for _, address := range e.Addresses {
+			tasks[address] = tasks[address] || e.BlocksLinkLocal
+		}
+	}
+	return networks, tasks
+}
+
 // inbound returns the traffic that arrives at a node on the bridges of its networks and through the mesh.
 func (t *table) inbound(node string, inside []*api.Route, meshed bool) *api.Inbound {
 	in := &api.Inbound{Meshed: meshed}

@@ -4,7 +4,7 @@
 // networks only from the mesh. Its rules are one nftables table in the host's network
 // namespace, which Docker neither reads nor removes. They work beside all other rules, as
 // they only drop. The table also marks the replies on transparent connections, and redirects DNS queries while a
-// service has port 53.
+// service has port 53. It keeps confined stacks from link-local addresses, too.
 //
 // A packet has to pass every table, so no rule in that one can override the host's own firewall.
 // Admission therefore adds what orch needs to that firewall: to iptables, which ufw uses, and to firewalld.
@@ -37,6 +37,9 @@ type Firewall struct {
 	limits   map[string]elements             // the sets that confine has filled; nil before its first call
 	written  map[string]elements             // the table as it was last written; nil before that, and after a failure
 	logged   string                          // the last error logged
+
+	blocked       map[string]elements // the sets that BlockLinkLocal has filled; nil before its first call
+	startingTasks map[string]bool     // blocked addresses that BlockLinkLocal hasn't been called with yet
 
 	adopted         bool     // the following fields include what the previous agent process has written
 	routesReplies   bool     // see RouteReplies
@@ -170,6 +173,8 @@ func (f *Firewall) Remove() error {
 	f.device = ""
 	f.port = 0
 	f.limits = map[string]elements{}
+	f.blocked = map[string]elements{}
+	f.startingTasks = nil
 	return f.resetPorts()
 }
 
@@ -179,6 +184,9 @@ func (f *Firewall) Remove() error {
 func (f *Firewall) isUndecided(set string) bool {
 	if f.networks == nil {
 		return true // no endpoint table has arrived
+	}
+	if set == blockedBridges || set == blockedTasks {
+		return f.blocked == nil
 	}
 	isLimit := set == confined || set == exposed
 	return isLimit && f.limits == nil
@@ -234,6 +242,12 @@ func (f *Firewall) contents() map[string]elements {
 	all := map[string]elements{}
 	for set, keys := range f.limits {
 		all[set] = maps.Clone(keys)
+	}
+	for set, keys := range f.blocked {
+		all[set] = maps.Clone(keys)
+	}
+	for ip := range f.startingTasks {
+		addElement(all, blockedTasks, key(address(ip)))
 	}
 	if f.routesReplies {
 		all[marked] = elements{key(binary.NativeEndian.AppendUint32(nil, transparent.Mark)): true}

@@ -25,6 +25,9 @@ const (
 	// The chains for these only exist while they have elements:
 	marked     = "marked"     // the mark of transparent connections
 	redirected = "redirected" // gateways whose DNS server has left port 53
+
+	blockedBridges = "blocked_bridges" // of networks that may not reach link-local addresses
+	blockedTasks   = "blocked_tasks"   // addresses of tasks that may not, on whichever network
 )
 
 var types = map[string][]nftables.SetDatatype{
@@ -38,6 +41,9 @@ var types = map[string][]nftables.SetDatatype{
 
 	marked:     {nftables.TypeMark},
 	redirected: {nftables.TypeIPAddr},
+
+	blockedBridges: {nftables.TypeIFName},
+	blockedTasks:   {nftables.TypeIPAddr},
 }
 
 // elements holds a set's elements by key.
@@ -146,6 +152,9 @@ func write(table string, all map[string]elements) error {
 	}
 	if len(all[redirected]) > 0 {
 		redirectQueries(c, t, sets[redirected])
+	}
+	if len(all[blockedBridges])+len(all[blockedTasks]) > 0 {
+		dropLinkLocal(c, t, sets)
 	}
 	return c.Flush()
 }

@@ -48,6 +48,9 @@ func (r *Runtime) ensureNetworks(ctx context.Context, t *task.Task) ([]attached,
 	all := make([]attached, len(t.Networks))
 	for i, n := range t.Networks {
 		all[i] = attached{n, n.Spec.Name}
+		if err := r.blockLinkLocal(n); err != nil {
+			return nil, err
+		}
 		if n.Spec.External {
 			continue
 		}
@@ -57,6 +60,21 @@ func (r *Runtime) ensureNetworks(ctx context.Context, t *task.Task) ([]attached,
 		}
 	}
 	return all, nil
+}
+
+// blockLinkLocal returns an error unless a task that may not reach link-local addresses is kept from them on a network.
+func (r *Runtime) blockLinkLocal(n *api.TaskNetwork) error {
+	if !n.BlocksLinkLocal {
+		return nil
+	}
+	if r.cfg.Plane == nil {
+		return task.OfHost(errors.New("this node can't keep a confined stack from link-local addresses: run orch as " +
+			"root on Docker's host, or have an admin give the stack's operator the grant link-local"))
+	}
+	if err := r.cfg.Plane.BlockLinkLocal(n.Address); err != nil {
+		return task.OfHost(fmt.Errorf("cannot keep a confined stack from link-local addresses: %w", err))
+	}
+	return nil
 }
 
 // ensureNetwork creates a stack's network if it is missing or has changed, and returns its name in Docker.

@@ -48,6 +48,8 @@ type Plane interface {
 	// Attach connects a network to other hosts after its bridge has been created. If
 	// it fails, no container uses the network.
 	Attach(*api.TaskNetwork) error
+	// BlockLinkLocal keeps the task with an address from 169.254.0.0/16. If it fails, the task doesn't start.
+	BlockLinkLocal(address string) error
 }
 
 // Runtime implements worker.Runtime over the Docker API.

@@ -24,7 +24,7 @@ import (
 )
 
 //orch:covers agent/dataplane engine/dispatch cmd/e2e/hosts/firewall_test.go cmd/e2e/hosts/overlay*
-//orch:covers cmd/e2e/hosts/port53_test.go
+//orch:covers cmd/e2e/hosts/port53_test.go cmd/e2e/hosts/link_local_test.go
 
 // TestNetworkOnHosts: tasks of three hosts reach each other, and nobody else.
 func TestNetworkOnHosts(t *testing.T) {
@@ -45,6 +45,7 @@ func TestPublishedOnHosts(t *testing.T) {
 	newWorld(t).parts(
 		part{"a published port answers on every node, and loses nothing in updates and drains", (*world).published},
 		part{"a task on port 53 sees its clients, and names still resolve", (*world).port53},
+		part{"a team has rules against link-local addresses", (*world).linkLocal},
 		part{"a host is lost under load: what was in flight there is all that fails", (*world).lost},
 		part{"what leads to a host's tasks hangs under load: it recovers by itself", (*world).slowed},
 		part{"tick.star over three hosts, on Docker and as processes", (*world).tick},

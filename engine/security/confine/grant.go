@@ -30,6 +30,9 @@ type Kind struct {
 // Usage returns how a grant of this kind is written, such as "bind:PATH".
 func (k Kind) Usage() string { return join(k.Name, k.Value) }
 
+// LinkLocal is a grant that no specification shows a need for. Nodes enforce it.
+const LinkLocal = "link-local"
+
 // Kinds lists all kinds of grants, for help texts. It must not be modified.
 var Kinds = []Kind{
 	{"bind", "PATH", "mount this path of a node; with /* at its end, each one directly in it", parsePath, coversBind},
@@ -46,6 +49,7 @@ var Kinds = []Kind{
 	{"dns", "ADDRESS", "have nodes forward DNS queries to this server", parseAddress, nil},
 	{"url", "URL", "send probes, webhooks and forward_auth to this URL, or below it", parseURL, coversURL},
 	{"registry", "HOST[:PORT]", "have nodes pull images from this registry", parseRegistry, nil},
+	{LinkLocal, "", "connect to 169.254.0.0/16, where clouds hand out credentials", nil, nil},
 	{"process", "", "run tasks as processes of a node", nil, nil},
 	{"privileged", "", "run privileged containers", nil, nil},
 	{"host-pid", "", "share a node's PID namespace", nil, nil},

@@ -1,6 +1,6 @@
 // Package outbound decides where the leader may send requests on behalf of a stack. A strategy makes its probes while
-// it runs, and a webhook's URL is a secret, so no check of a specification can know them. All functions are
-// pure.
+// it runs, and a webhook's URL is a secret, so no check of a specification can know them. It also decides whether the
+// stack's tasks may reach link-local addresses. All functions are pure.
 package outbound
 
 import (
