@@ -106,6 +106,7 @@ func (e *Engine) open(ctx context.Context, keys datadir.Keys) (err error) {
 func (e *Engine) openStore(keys datadir.Keys) (err error) {
 	createsCluster := keys.Authority != nil // the first engine has the CA's key until that is in the log
 	e.layer = store.NewLayer(advertised(e.address), e.cfg.Wallet.Client(ca.ProtoRaft))
+	e.layer.WhileTrusted = e.cfg.Wallet.WhileTrusted
 	// With Replicated, other engines have a copy of the log, so even minor damage is reported. With Joins, a leader
 	// fills an empty log.
 	e.store, err = store.Open(store.Config{

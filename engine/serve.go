@@ -110,6 +110,9 @@ func (e *Engine) finishChanges() {
 
 // serveRaft passes a connection to raft, if its peer is authorized.
 func (e *Engine) serveRaft(_ *http.Server, c *tls.Conn, _ http.Handler) {
+	// A former engine could have signed the certificate, with the key of a CA that is about to be replaced.
+	stop := context.AfterFunc(e.cfg.Wallet.WhileTrusted(), func() { c.Close() })
+	defer stop()
 	state := c.ConnectionState()
 	id := e.cfg.Wallet.Identify(&state)
 	if err := e.Member.AuthorizeRaft(id); err != nil {

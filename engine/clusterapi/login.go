@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -16,9 +15,6 @@ import (
 	"orch/engine/security/login"
 	"orch/engine/state"
 )
-
-// loginLife is how long a certificate of an operator who has logged in is valid, unless the settings say otherwise.
-const loginLife = 12 * time.Hour
 
 // Login gives an operator who has logged in at the cluster's provider, or has a link or a CI token, a certificate.
 func (s *Server) Login(
@@ -72,7 +68,7 @@ func (s *Server) loginByProvider(
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); err != nil {
 		return nil, err
 	}
-	out, err := s.credentials(o, r.Csr, cmp.Or(settings.Valid.AsDuration(), loginLife))
+	out, err := s.credentials(o, r.Csr, cmp.Or(settings.Valid.AsDuration(), enroll.LoginLife))
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
+	"orch/engine/membership/enroll"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
 	"orch/engine/state"
@@ -112,5 +113,5 @@ func (s *Server) loginByLink(
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_AddOperatorKey{AddOperatorKey: add}}); err != nil {
 		return nil, err
 	}
-	return s.credentials(o, r.Csr, loginLife)
+	return s.credentials(o, r.Csr, enroll.LoginLife)
 }

@@ -43,10 +43,19 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 			return err
 		}
 		m.noteRejoined()
-		if err := errors.Join(m.Enroll.Step(ctx), m.raiseCommandSet(ctx, v)); err != nil {
+		if err := errors.Join(m.stepRotation(ctx), m.raiseCommandSet(ctx, v)); err != nil {
 			return err
 		}
 	}
+}
+
+// stepRotation starts or advances a rotation of the CA.
+func (m *Member) stepRotation(ctx context.Context) error {
+	var ids []string
+	for _, s := range m.servers() {
+		ids = append(ids, s.ID)
+	}
+	return m.Enroll.Step(ctx, ids, time.Now())
 }
 
 // changeMembers takes the next step toward the wanted engines, if there is one.

@@ -50,6 +50,7 @@ func (w *writer) putNode(n *api.Node) error {
 			n.RoleSince = w.now // certificates with the former role are invalid from now on
 		}
 		n.VolumesUnreported = old.VolumesUnreported
+		w.markCAExposed(old, n)
 	} else if w.set >= KnowsWriters && exists(w.db.Prefix(volumeTable, "")) {
 		// A new node's host may bring one of the cluster's volumes, which only its first reports will show.
 		n.VolumesUnreported = []string{api.RuntimeDocker, api.RuntimeProcess}
@@ -96,6 +97,7 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 	}
 	w.delete(nodeTable, n)
 	w.recordRemoval(n)
+	w.markCAExposed(n, nil)
 	return nil
 }
 
@@ -159,6 +161,7 @@ func (w *writer) setNode(s *api.SetNode) error {
 	}
 	if s.Role != "" && s.Role != n.Role {
 		n.Role, n.RoleSince = s.Role, w.now
+		w.markCAExposed(old, n)
 	}
 	changeLabels(n, s.Labels)
 	if s.Facts != nil {

@@ -14,6 +14,9 @@ import (
 // Layer carries raft over connections that the engine's TLS port has accepted. It implements
 // raft.StreamLayer.
 type Layer struct {
+	// WhileTrusted returns a context with which a connection that is about to be dialed ends. Default: it never ends.
+	WhileTrusted func() context.Context
+
 	address net.Addr
 	dial    *tls.Config
 	conns   chan net.Conn
@@ -24,7 +27,10 @@ type Layer struct {
 // NewLayer returns a layer that others reach at address and that dials with config.
 func NewLayer(address net.Addr, config *tls.Config) *Layer {
 	ctx, end := context.WithCancel(context.Background())
-	return &Layer{address: address, dial: config, conns: make(chan net.Conn), ctx: ctx, end: end}
+	return &Layer{
+		WhileTrusted: context.Background,
+		address:      address, dial: config, conns: make(chan net.Conn), ctx: ctx, end: end,
+	}
 }
 
 // Serve passes an accepted connection to raft and returns when raft has closed it.
@@ -82,11 +88,15 @@ var errDial = errors.New("cannot reach the engine at")
 func (l *Layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, min(timeout, dialTimeout))
 	defer cancel()
+	trusted := l.WhileTrusted()
 	c, err := l.connect(ctx, string(address))
 	if err != nil {
 		return nil, fmt.Errorf("%w %s: %w", errDial, address, err)
 	}
-	return l.hold(c), nil
+	held := l.hold(c)
+	stop := context.AfterFunc(trusted, held.end)
+	context.AfterFunc(held.ctx, func() { stop() })
+	return held, nil
 }
 
 func (l *Layer) connect(ctx context.Context, address string) (net.Conn, error) {

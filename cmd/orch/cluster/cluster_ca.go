@@ -27,7 +27,11 @@ func clusterRotate() *cobra.Command {
 		Use: "rotate", Short: "Rotate the CA and all certificates without downtime", Args: cli.Exactly(),
 		Long: `Rotate the cluster's CA: all nodes first trust the new CA as well, then get new
 certificates, then drop the old CA. Nodes that are down meanwhile reconnect by
-themselves. Join tokens are revoked; contexts renew themselves.`,
+themselves. Join tokens are revoked; contexts renew themselves.
+
+A rotation starts by itself when an engine is removed or demoted. It waits for
+engines that are down, and for join tokens and logins to expire. This command
+finishes it without waiting for those.`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
 		if _, err := clients.Call(cmd.Context(), client.RotateCA, &api.RotateCARequest{}); err != nil {

@@ -179,7 +179,7 @@ func TestRotateCA(t *testing.T) {
 		}
 		r.propose(&api.Command{Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: "a", Status: "up", Facts: facts}}})
 	}
-	step := func() { r.Helper(); r.check(r.Step(t.Context())) }
+	step := func() { r.Helper(); r.check(r.Step(t.Context(), nil, time.Now())) }
 	report(first)
 	old := r.trust().Current.Certificate
 

@@ -2,6 +2,7 @@ package ca
 
 import (
 	"bytes"
+	"context"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -32,6 +33,9 @@ type Wallet struct {
 	roots *x509.CertPool
 	// leaderTime is a reading of the leader's clock, and leaderTimeAt is when it arrived here.
 	leaderTime, leaderTimeAt time.Time
+
+	trusted  context.Context // see WhileTrusted; nil until that is called
+	distrust context.CancelFunc
 }
 
 // NewWallet returns a wallet with credentials. After an error, the wallet is empty.
@@ -69,11 +73,29 @@ func (w *Wallet) Set(c Credentials) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	isDropped := func(old []byte) bool {
+		return !slices.ContainsFunc(c.Roots, func(root []byte) bool { return bytes.Equal(root, old) })
+	}
+	if w.trusted != nil && slices.ContainsFunc(w.creds.Roots, isDropped) {
+		w.distrust()
+		w.trusted = nil
+	}
 	w.creds = c
 	w.pair = pair
 	w.leaf = leaf
 	w.roots = roots
 	return nil
+}
+
+// WhileTrusted returns a context that ends when one of the present roots is dropped. A connection that rests on its
+// peer's certificate alone has to end with it. Call it before that certificate is verified.
+func (w *Wallet) WhileTrusted() context.Context {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.trusted == nil {
+		w.trusted, w.distrust = context.WithCancel(context.Background())
+	}
+	return w.trusted
 }
 
 // holds reports whether Set has stored these credentials already.

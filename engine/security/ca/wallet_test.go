@@ -31,3 +31,17 @@ func TestSetOnlySkipsUnchangedCredentials(t *testing.T) {
 	own.Key = other.Key
 	require.ErrorContains(t, w.Set(own), "does not match the key")
 }
+
+func TestTrustEndsWhenARootIsDropped(t *testing.T) {
+	w := issue(t, authority(t), ca.Engine, "own")
+	trusted := w.WhileTrusted()
+	c := w.Credentials()
+	c.Roots = [][]byte{authority(t).Certificate(), c.Roots[0]}
+	require.NoError(t, w.Set(c))
+	require.NoError(t, trusted.Err())
+
+	c.Roots = c.Roots[:1]
+	require.NoError(t, w.Set(c))
+	require.Error(t, trusted.Err())
+	require.NoError(t, w.WhileTrusted().Err())
+}

@@ -206,6 +206,12 @@ func restore(f *datadir.Folder, header backup.Header, v state.View, host Host, c
 	if err := apply(s, takeoverCommands(v, host, self, changes)...); err != nil {
 		return fmt.Errorf("cannot make this host the cluster's engine: %w", err)
 	}
+	// The takeover has removed engines, but must not start a rotation of the CA: workers and contexts that followed it
+	// would no longer trust this backup, if it has to be restored again.
+	keepCA := &api.SetCluster{Generation: s.View().Cluster().Generation, Trust: v.Cluster().Trust}
+	if err := apply(s, &api.Command{Kind: &api.Command_SetCluster{SetCluster: keepCA}}); err != nil {
+		return fmt.Errorf("cannot keep the backup's CA: %w", err)
+	}
 	config := store.Config{Dir: f.Dir, NodeID: f.ID, Address: host.Address, Key: keys.Disk}
 	if err := store.Seed(config, s.View()); err != nil {
 		return err
