@@ -126,9 +126,10 @@ var portFunc = &Func{
 		{Name: "host_ip", Kind: textKind, Default: "None", Doc: "Address to listen on; None means all addresses."},
 		{Name: "proxy_protocol", Kind: boolKind, Default: "False",
 			Doc: "Send the client's address to the task with version 2 of the PROXY protocol. Only for tcp."},
-		{Name: "keep_client_address", Kind: boolKind, Default: "False",
+		{Name: "keep_client_address", Kind: boolKind, Default: "None",
 			Doc: "Connect to the task from the client's IPv4 address instead of the network's gateway. Clients whose " +
-				"address can't be kept appear as 192.0.0.8. Only for tcp and udp."},
+				"address can't be kept appear as 192.0.0.8. Only for tcp and udp. None keeps it for a container " +
+				"with a network of its own, unless the port has proxy_protocol."},
 		{Name: "name", Kind: textKind, Default: "None",
 			Doc: `Name for SRV lookups: "metrics" resolves as _metrics._tcp.SERVICE.`},
 		{Name: "role", Kind: textKind, Default: "None",
@@ -143,6 +144,7 @@ var portFunc = &Func{
 			KeepClientAddress: c.bool("keep_client_address"), Name: c.str("name"), Role: c.str("role"),
 			Origin: c.origin(),
 		}
+		p.HidesClientAddress = c.has("keep_client_address") && !p.KeepClientAddress
 		if why := spec.PortRoleConflict(p); why != "" {
 			c.errorf("role", "%s", why)
 		}

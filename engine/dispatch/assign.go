@@ -119,7 +119,8 @@ func (b builder) addNetworks(as *api.Assignment, svc *api.Service, t *api.Task) 
 			as.Networks = append(as.Networks, &api.TaskNetwork{Spec: external})
 		}
 	}
-	if n := hostnameNetwork(svc.Spec, as.Spec, as.Networks); n != nil {
+	served := &api.ServiceSpec{Routes: svc.Spec.Routes, Ports: portsWithDefaults(b.view.Stack(svc.Stack), svc.Spec)}
+	if n := hostnameNetwork(served, as.Spec, as.Networks); n != nil {
 		n.HasHostname = true
 	}
 }

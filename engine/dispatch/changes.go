@@ -36,7 +36,9 @@ func (t *table) markAffectedRows(v state.View, d state.Delta) {
 	case *api.Stack:
 		before, after := beforeAndAfter[*api.Stack](d)
 		// Stopping a stack closes its published ports, and taking over another stack's route changes who serves it.
-		if before.GetStopped() != after.GetStopped() || !maps.Equal(before.GetTakenOver(), after.GetTakenOver()) {
+		changesServing := before.GetStopped() != after.GetStopped() ||
+			!maps.Equal(before.GetTakenOver(), after.GetTakenOver())
+		if changesServing || before.GetSelfHealing() != after.GetSelfHealing() { // see portsWithDefaults
 			for _, svc := range v.ServicesOf(changed.Name) {
 				t.markServiceOutdated(svc.Id)
 			}

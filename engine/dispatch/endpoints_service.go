@@ -63,7 +63,7 @@ func (b builder) service(svc *api.Service) *api.EndpointService {
 // portsOf returns a service's ports. If the service is idle, none is published, so that connections are refused
 // immediately instead of held for a task that never starts.
 func portsOf(v state.View, svc *api.Service) []*api.PortSpec {
-	all := svc.Spec.GetPorts()
+	all := portsWithDefaults(v.Stack(svc.Stack), svc.Spec)
 	if !v.Idle(svc) {
 		return all
 	}

@@ -57,6 +57,8 @@ var lost = map[string]string{
 	"service(keep_image_volumes) defaults to False": "the data is kept; the changelog says how to turn that off",
 	"job(keep_image_volumes) defaults to False":     "None means the same for a job",
 
+	"port(keep_client_address) defaults to False": "the address is kept; the changelog says how to turn that off",
+
 	"orch.v1.ApplyRequest.guard_checkout = 20 bool":       namedRisks,
 	"orch.v1.ApplyRequest.guard_data = 15 bool":           namedRisks,
 	"orch.v1.ApplyRequest.guard_passwords = 21 bool":      namedRisks,

@@ -13,8 +13,7 @@ const askByDatagram = `exec 3<>/dev/udp/$1/53; printf client >&3; timeout 3 head
 // port53 publishes the port of the nodes' own DNS servers, which another stack already uses.
 func (w *world) port53() {
 	w.Deploy("earlier", `mode = "global", ports = [8888]`)
-	w.Deploy("resolver", `ports = [port(8888, publish = 53, protocol = p, keep_client_address = True)
-        for p in ["tcp", "udp"]]`)
+	w.Deploy("resolver", `ports = [port(8888, publish = 53, protocol = p) for p in ["tcp", "udp"]]`)
 	client := w.Hosts[0]
 	for _, h := range w.Hosts { // two of them relay
 		w.Eventually("the client's address is kept through "+h.Name, func() bool {
