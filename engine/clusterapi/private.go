@@ -89,15 +89,20 @@ type privateCall struct {
 	isForLog bool
 	stack    string // that the request names, if any
 
-	redactor *redact.Redactor // of the latest state that a response was sent in
+	redactor *redact.Redactor
 }
 
 func (p Private) newCall(ctx context.Context, procedure string, header http.Header) *privateCall {
+	isForLog := header.Get(redact.Header) != ""
 	return &privateCall{
-		server: p.Server, caller: ca.From(ctx),
+		server: p.Server, caller: ca.From(ctx), isForLog: isForLog,
 		onlyReads: api.PolicyOf(procedure).GetCaller() == api.MethodPolicy_VIEWER,
-		isForLog:  header.Get(redact.Header) != "",
+		redactor:  &redact.Redactor{Published: p.Server.publishedConfigs, RedactsLogs: isForLog},
 	}
+}
+
+func (s *Server) publishedConfigs(v state.View, stack string) map[string]bool {
+	return s.drafts().PublishedConfigs(v, stack)
 }
 
 // isLimited reports whether the responses may only be about some stacks.
@@ -125,7 +130,7 @@ func (c *privateCall) admit(request proto.Message) error {
 // show returns a response as the caller may see it now, or an error if that is nothing of it.
 func (c *privateCall) show(response proto.Message) (proto.Message, error) {
 	v := c.server.Store.View()
-	if c.isLimited(v) && !redact.SpansStacks(response) {
+	if c.isLimited(v) {
 		maySee := func(stack string) error { return access.MaySee(v, c.caller, stack) }
 		visible, err := redact.OnlyStacks(response, maySee)
 		if err != nil {
@@ -137,10 +142,7 @@ func (c *privateCall) show(response proto.Message) (proto.Message, error) {
 	if !c.isForLog && !(isViewer && c.onlyReads) {
 		return response, nil
 	}
-	if c.redactor == nil || c.redactor.View.Index() != v.Index() {
-		published := func(stack string) map[string]bool { return c.server.drafts().PublishedConfigs(v, stack) }
-		c.redactor = &redact.Redactor{View: v, Published: published, RedactsLogs: c.isForLog}
-	}
+	c.redactor.View = v
 	return c.redactor.Redact(response, c.stack), nil
 }
 

@@ -26,7 +26,7 @@ box = service("box", image = "` + e2e.Image + `", health = health.http("/health"
         config("writable", content = prints, mode = 0o755, writable = True),
         config("folder", dir = "scripts", mode = 0o555, whole = True),
     ],
-    secrets = [secret("private", from_file = "scripts/one", mode = 0o500)],
+    secrets = [secret("private", from_file = "private", mode = 0o500)],
     %s)
 plain = service("plain", runtime = "process", command = ["sleep", "9999"], update = rollout(monitor = "0s"),
     configs = [config("tool", content = "#!/bin/echo\n", mode = 0o755, writable = True)])
@@ -38,6 +38,7 @@ func (w *world) writeExecutables(arguments string) string {
 	playbook := filepath.Join(w.Dir, "app.star")
 	e2e.Must(w.T, os.MkdirAll(w.Dir+"/scripts", 0o755))
 	e2e.Must(w.T, os.WriteFile(w.Dir+"/scripts/one", []byte("#!/testserver echo\n"), 0o644))
+	e2e.Must(w.T, os.WriteFile(w.Dir+"/private", []byte("#!/testserver echo\n# private\n"), 0o644))
 	e2e.Must(w.T, os.WriteFile(playbook, fmt.Appendf(nil, executables, arguments), 0o644))
 	return playbook
 }

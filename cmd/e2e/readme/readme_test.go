@@ -19,7 +19,7 @@ var sights = map[string]e2e.Sight{
 	"orch run web.star":    {Shows: `Converged after(?s:.*)Running until Ctrl-C`, Follows: true},
 	"orch deploy web.star": {Shows: `Converged after`},
 	"orch ps":              {Shows: `shop/web.3#\d+ +running +yes`},
-	"orch plan web.star --set image=nginx:1.31":   {Shows: `nginx:1.30"\] -> .*nginx:1.31"`, Code: 3},
+	"orch plan web.star --set image=nginx:1.31":   {Shows: `task.command changes`, Code: 3},
 	"orch deploy web.star --set image=nginx:1.31": {Shows: `Converged after`},
 	"orch logs -f shop":                           {Shows: `shop/web.1#\d+ +\| serving nginx:1.31`, Follows: true},
 	"orch service scale shop/web=5":               {Shows: `web: running 5/5`},
@@ -69,7 +69,7 @@ var sights = map[string]e2e.Sight{
 
 	"orch plan web.star --set image=shop:2": {Shows: `Replace web.2 and web.3`, Code: 3, First: "orch run -d web.star"},
 	"orch plan web.star --out shop.plan": {
-		Shows: `shop:2"\] -> `, Code: 3, First: "orch run web.star --set image=shop:2"},
+		Shows: `task.command changes`, Code: 3, First: "orch run web.star --set image=shop:2"},
 	"orch deploy --plan shop.plan":  {Shows: `Converged after`},
 	"orch rollout watch shop/web":   {Shows: `succeeded`},
 	"orch rollout inspect shop/web": {Shows: `replace web.1,(?s:.*)replace web.2 web.3`},

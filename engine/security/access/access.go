@@ -39,7 +39,11 @@ func Check(v state.View, id ca.Identity, procedure string) error {
 	case need == api.MethodPolicy_NODE || need == api.MethodPolicy_ENGINE || need == api.MethodPolicy_ANY_NODE:
 		return checkNode(v, id, need)
 	}
-	return checkOperator(v, id, need)
+	err := checkOperator(v, id, need)
+	if err == nil && procedure == Metrics {
+		return MaySee(v, id, wholeCluster) // they tell of all stacks
+	}
+	return err
 }
 
 // refuse returns an error for the caller. reason is a value of api.ReasonHeader, on which clients act.

@@ -10,6 +10,18 @@ import (
 	"orch/engine/state"
 )
 
+func TestALimitedOperatorGetsNoMetrics(t *testing.T) {
+	s := state.New()
+	o := &api.Operator{Name: "ci", Role: api.RoleDeploy, KeyDigest: "key", Stacks: []string{"shop-*"}}
+	if r := s.Apply(1, &api.Command{Kind: &api.Command_PutOperator{PutOperator: o}}); r.Err != nil {
+		t.Fatal(r.Err)
+	}
+	id := ca.Identity{Role: ca.Operator, ID: "ci", Key: "key", Verified: true}
+	if access.Check(s.View(), id, access.Metrics) == nil {
+		t.Error("they name all stacks")
+	}
+}
+
 // An operator that is limited to some stacks changes nothing else, whatever the command.
 func TestMayPropose(t *testing.T) {
 	s := state.New()

@@ -9,6 +9,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state"
 	"orch/internal/conceal"
 )
 
@@ -20,20 +21,55 @@ const (
 	maxValue = 1024
 )
 
-// concealerOf returns what removes the values of a stack from prose.
-func (r *Redactor) concealerOf(stack string) *conceal.Concealer {
-	if c := r.concealers[stack]; c != nil {
+// concealer removes the values of one stack from prose. A stream keeps it for as long as those stay the same, because
+// reading all releases of a large stack for each message would hold a deployment up.
+type concealer struct {
+	*conceal.Concealer
+	checkedAt uint64 // the index of the latest state that it is known to fit
+	release   uint64
+	extra     map[string]bool // see extraValues
+}
+
+func (r *Redactor) concealerOf(stack string) *concealer {
+	c := r.concealers[stack]
+	if c != nil && c.checkedAt == r.View.Index() {
 		return c
 	}
-	found := texts{values: map[string]bool{}, names: map[string]bool{}, scripts: map[string]bool{}}
+	release, extra := r.View.Stack(stack).GetRelease(), extraValues(r.View, stack)
+	if c == nil || c.release != release || !maps.Equal(c.extra, extra) {
+		c = &concealer{Concealer: r.newConcealer(stack, extra), release: release, extra: extra}
+	}
+	c.checkedAt = r.View.Index()
+	if r.concealers == nil {
+		r.concealers = map[string]*concealer{}
+	}
+	r.concealers[stack] = c
+	return c
+}
+
+// extraValues returns the values that no release has: the commands of single runs, and the probes of strategies.
+func extraValues(v state.View, stack string) map[string]bool {
+	found := newTexts()
+	for _, svc := range v.ServicesOf(stack) {
+		for _, run := range append([]*api.JobRun{svc.Run}, svc.EndedRuns...) {
+			found.add(run.ProtoReflect())
+		}
+		for _, rollout := range v.RolloutsOf(svc.Id) {
+			for _, op := range rollout.Journal {
+				if op.Probe != nil && op.Probe.Type != api.ProbeTraffic {
+					found.add(op.Probe.ProtoReflect())
+				}
+			}
+		}
+	}
+	return found.values
+}
+
+func (r *Redactor) newConcealer(stack string, extra map[string]bool) *conceal.Concealer {
+	found := newTexts()
+	maps.Copy(found.values, extra)
 	for _, release := range r.View.Releases(stack) {
 		found.add(release.ProtoReflect())
-	}
-	for _, svc := range r.View.ServicesOf(stack) {
-		found.add(svc.ProtoReflect()) // with the commands of its runs
-		for _, rollout := range r.View.RolloutsOf(svc.Id) {
-			found.add(rollout.ProtoReflect()) // with its probes
-		}
 	}
 	found.add(r.planned.ProtoReflect())
 
@@ -46,10 +82,6 @@ func (r *Redactor) concealerOf(stack string) *conceal.Concealer {
 		}
 	}
 	c.AddSource(strings.Join(values, "\n"), spec.Withheld)
-	if r.concealers == nil {
-		r.concealers = map[string]*conceal.Concealer{}
-	}
-	r.concealers[stack] = c
 	return c
 }
 
@@ -58,6 +90,10 @@ type texts struct {
 	values  map[string]bool
 	names   map[string]bool // of class shape
 	scripts map[string]bool // the digests of the library's files, whose text is public
+}
+
+func newTexts() texts {
+	return texts{values: map[string]bool{}, names: map[string]bool{}, scripts: map[string]bool{}}
 }
 
 func (t texts) add(m protoreflect.Message) {

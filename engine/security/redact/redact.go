@@ -12,7 +12,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/internal/conceal"
 )
 
 // Header asks for responses without values, although the caller may see them.
@@ -20,16 +19,16 @@ const Header = "Orch-Redact"
 
 // Redactor removes values from messages. It belongs to one goroutine.
 type Redactor struct {
-	// View has the values that prose may quote.
+	// View has the values that prose may quote. It may be replaced with a later one between two messages.
 	View state.View
 	// Published, if set, returns the digests of a stack's configs that everybody may read.
-	Published func(stack string) map[string]bool
+	Published func(v state.View, stack string) map[string]bool
 	// RedactsLogs makes the output of tasks count as prose.
 	RedactsLogs bool
 
-	concealers map[string]*conceal.Concealer // by stack
-	published  map[string]map[string]bool    // likewise
-	planned    *api.Plan                     // has values that View lacks
+	concealers map[string]*concealer      // by stack
+	published  map[string]map[string]bool // likewise, for the present message
+	planned    *api.Plan                  // has values that View lacks
 	onlyFields bool
 }
 
@@ -41,6 +40,7 @@ func (r *Redactor) Redact(m proto.Message, stack string) proto.Message {
 	if response, isPlan := m.(*api.PlanResponse); isPlan {
 		r.planned = response.Plan
 	}
+	r.published = map[string]map[string]bool{}
 	m = proto.Clone(m)
 	r.redact(m.ProtoReflect(), stack)
 	return m
@@ -112,11 +112,8 @@ func (r *Redactor) isPublished(stack string, c *api.ConfigSpec) bool {
 	if r.Published == nil || !spec.IsDeclaredPublic(c) {
 		return false
 	}
-	if r.published == nil {
-		r.published = map[string]map[string]bool{}
-	}
 	if r.published[stack] == nil {
-		r.published[stack] = r.Published(stack)
+		r.published[stack] = r.Published(r.View, stack)
 	}
 	return r.published[stack][c.Digest]
 }

@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -67,8 +68,14 @@ func stackOfID(id string) string {
 
 // StacksOfRequest returns the stacks that a request is about.
 func StacksOfRequest(request proto.Message) (stacks []string) {
-	m := request.ProtoReflect()
-	for f, v := range m.Range {
+	switch r := request.(type) {
+	case *api.FindImagesRequest:
+		return []string{r.Spec.GetName()}
+	case *api.RestoreVolumeRequest: // its volume may be the name of a stack
+		from, _, _ := strings.Cut(r.Volume, "/")
+		return []string{from, cmp.Or(stackOfID(r.As), from)}
+	}
+	for f, v := range request.ProtoReflect().Range {
 		if f.Kind() != protoreflect.StringKind || f.IsList() {
 			continue
 		}
@@ -82,15 +89,6 @@ func StacksOfRequest(request proto.Message) (stacks []string) {
 		}
 	}
 	return stacks
-}
-
-// SpansStacks reports whether a response may tell of another stack, because its handler checks the grants for that.
-func SpansStacks(response proto.Message) bool {
-	switch response.(type) {
-	case *api.FindImagesResponse, *api.VolumeRestore:
-		return true
-	}
-	return false
 }
 
 // OnlyStacks returns a message without its parts about stacks that maySee refuses. If that is all of it, it returns the
@@ -107,7 +105,7 @@ func OnlyStacks(m proto.Message, maySee func(stack string) error) (proto.Message
 func checkVisible(m protoreflect.Message, maySee func(string) error) error {
 	stack := stackOf(m)
 	switch m.Interface().(type) {
-	case *api.Event, *api.GetMetricsResponse, *api.Webhook, *api.Acknowledgement:
+	case *api.Event, *api.GetMetricsResponse:
 		return maySee(stack) // those of the cluster may tell of any stack
 	}
 	if stack == "" {
