@@ -79,6 +79,14 @@ func HasWritableConfig(t *api.TaskSpec) bool {
 	return slices.ContainsFunc(t.GetConfigs(), (*api.FileRef).GetWritable)
 }
 
+// ReplacesWritableConfig reports whether a task that follows another gets other content for a config that the other
+// may change, or loses it. Side by side, each would write to its own. Both may be nil.
+func ReplacesWritableConfig(old, next *api.TaskSpec) bool {
+	return slices.ContainsFunc(old.GetConfigs(), func(ref *api.FileRef) bool {
+		return ref.Writable && WritableConfigAt(next, cmp.Or(ref.Path, "/"+ref.Name)).GetDigest() != ref.Digest
+	})
+}
+
 // WritableConfigAt returns the writable config that a task, which may be nil, has at a path; or nil.
 func WritableConfigAt(t *api.TaskSpec, path string) *api.FileRef {
 	for _, ref := range t.GetConfigs() {

@@ -96,6 +96,9 @@ func (w *writer) addRollout(d declaredService, from releasedSpec) (id string) {
 		rollout.Plain = true
 		rollout.Hurried = pace == api.PaceNow
 	}
+	if w.set >= TrialSet {
+		rollout.Policy = WithOrderForFiles(rollout.Policy, rollout)
+	}
 	w.put(rolloutTable, rollout)
 	return rollout.Id
 }

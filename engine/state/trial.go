@@ -32,6 +32,19 @@ func (w *writer) updatePolicy(d declaredService) *api.RolloutPolicy {
 	return p
 }
 
+// WithOrderForFiles returns a policy for a rollout, with the order stop-first if that replaces a writable config.
+func WithOrderForFiles(p *api.RolloutPolicy, r *api.Rollout) *api.RolloutPolicy {
+	if p == nil || !spec.ReplacesWritableConfig(r.From.GetTask(), r.To.GetTask()) {
+		return p
+	}
+	stoppingFirst := proto.CloneOf(p)
+	stoppingFirst.Order = api.OrderStopFirst
+	if spec.LetsNoTaskStop(r.To, stoppingFirst) {
+		return p
+	}
+	return stoppingFirst
+}
+
 // IsOnTrial reports whether a rollout, which may be nil, keeps the tasks that it has replaced.
 func IsOnTrial(r *api.Rollout) bool {
 	return isHeadingForward(r) && !r.Plain && isTrial(lastTrafficOp(r))

@@ -38,9 +38,12 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.plannedBuilds, Refresh: d.refresh,
 	}
 	if len(d.Changes) > 0 {
-		// The simulation assumes that the operator agrees to adopt the existing Docker volumes that the release needs.
+		// The simulation assumes that the operator agrees to adopt the existing Docker volumes that the release needs,
+		// and to replace the files that tasks have changed.
 		v := withAdoptions(b.View(), d.Volumes)
-		rollouts, tasks, after, err := simulate.Ahead(ctx, v, proto.CloneOf(d.put()), b.Strategy, time.Now())
+		put := proto.CloneOf(d.put())
+		put.Release.DropsFiles = len(d.DetachedFiles(v)) > 0
+		rollouts, tasks, after, err := simulate.Ahead(ctx, v, put, b.Strategy, time.Now())
 		if err != nil {
 			return nil, err
 		}

@@ -98,10 +98,7 @@ func (s *service) isStopFirst(slot *api.Slot, older []*api.Task) bool {
 	if isUpdate && slot.Order != "" {
 		order = slot.Order
 	}
-	if order == api.OrderStopFirst {
-		return true
-	}
-	if isUpdate && (s.takesImageDataBack(slot, older) || s.replacesFileOfWriter(slot, older)) {
+	if order == api.OrderStopFirst || (isUpdate && s.takesImageDataBack(slot, older)) {
 		return true
 	}
 	return s.standsIn(s.twinOf(slot.Id)) // the twin takes the room that an overlap would need

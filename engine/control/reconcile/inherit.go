@@ -28,24 +28,6 @@ func (s *service) takesImageDataBack(slot *api.Slot, older []*api.Task) bool {
 	return slices.ContainsFunc(older, isWriter) && !s.hasImageVolumes(slot.Version)
 }
 
-// replacesFileOfWriter reports whether a slot gets another version of a config that one of its tasks has ever changed.
-// Side by side, the old and the new task would each write to their own.
-func (s *service) replacesFileOfWriter(slot *api.Slot, older []*api.Task) bool {
-	next := s.view.Version(s.svc.Id, slot.Version).GetTask()
-	for _, t := range s.view.TasksIn(slot.Id) {
-		for _, path := range t.Status.GetWrittenFiles() {
-			hasOtherVersion := func(old *api.Task) bool {
-				before := spec.WritableConfigAt(s.view.Version(s.svc.Id, old.Version).GetTask(), path)
-				return before.GetDigest() != spec.WritableConfigAt(next, path).GetDigest()
-			}
-			if slices.ContainsFunc(older, hasOtherVersion) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 func (s *service) hasImageVolumes(version string) bool {
 	return len(spec.ImageVolumePaths(s.view.Version(s.svc.Id, version).GetTask())) > 0
 }

@@ -22,6 +22,7 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 	if (declared.OverlapIfUnwritten || declared.OverlapIfServing) && s.rollout.Phase == api.PhaseRollback {
 		p.Order = cmp.Or(s.rollout.To.GetUpdate().GetOrder(), api.OrderStopFirst)
 	}
+	p = state.WithOrderForFiles(p, s.rollout)
 	// Failing with the policy "rollback" turns the rollout around, to the version that it has left.
 	if s.hasFallback() && p.OnFailure != api.OnFailureContinue {
 		p.OnFailure = api.OnFailureRollback

@@ -91,16 +91,21 @@ func (s *step) examineUnready(op *api.Op, slot *api.Slot, t *api.Task, waitsSinc
 		return slotHealth{verdict: slotWaiting, why: "isn't ready" + because, until: deadline}
 	}
 	why := "wasn't ready in time" + because
-	if s.rollout.To.GetComposeProject() != "" && state.IsUnready(t) {
+	switch isCompose := s.rollout.To.GetComposeProject() != ""; {
+	case state.IsUnready(t) && AwaitsPorts(t, s.targetSpec()):
+		option := "health = health.none()"
+		if isCompose {
+			option = "healthcheck: {disable: true}"
+		}
+		why += " (the task before it did; if the port only opens on demand, set " + option + ")"
+	case state.IsUnready(t) && isCompose:
 		why += UnlikeCompose
-	} else if state.IsUnready(t) && awaitsPorts(t, s.targetSpec()) {
-		why += " (the task before it did; if the port only opens on demand, set health = health.none())"
 	}
 	return slotHealth{verdict: slotFailed, why: why}
 }
 
-// awaitsPorts reports whether a task's ports stand in for its health check.
-func awaitsPorts(t *api.Task, declared *api.ServiceSpec) bool {
+// AwaitsPorts reports whether a task's ports stand in for its health check.
+func AwaitsPorts(t *api.Task, declared *api.ServiceSpec) bool {
 	return len(t.AwaitedPorts) > 0 && declared.GetTask().GetHealth() == nil && t.Status.GetImageHealth() == nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/state"
 )
 
@@ -19,7 +20,7 @@ func (s *summary) needsComposeHint() bool {
 		return false
 	}
 	return slices.ContainsFunc(s.view.TasksOf(s.svc.Id), func(t *api.Task) bool {
-		return HasNeverPassedCheck(s.svc, t, s.now)
+		return HasNeverPassedCheck(s.svc, t, s.now) && !rollout.AwaitsPorts(t, s.svc.Spec)
 	})
 }
 
