@@ -179,7 +179,7 @@ func TestScalingInterruptsNoWork(t *testing.T) {
 	command, ended := f.command(at, "exec", "-i", "shop/db", "--", "head", "-n1"), make(chan error, 1)
 	command.Stdin = input
 	go func() { ended <- command.Run() }()
-	shows("head -n1", "events")
+	shows("head ...", "events")
 	f.kill(lead)
 	f.start(lead)
 	url := fmt.Sprint("http://127.0.0.1:", published)
