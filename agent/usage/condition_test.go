@@ -53,7 +53,7 @@ func TestCondition(t *testing.T) {
 	}
 }
 
-// The files are those of tcp4_seq_show in the kernel's net/ipv4/tcp_ipv4.c, and of net/ipv4/proc.c.
+// The formats come from tcp4_seq_show in the kernel's net/ipv4/tcp_ipv4.c, and from net/ipv4/proc.c.
 func TestOnlyAReachableTaskThatHasAcceptedConnectionsHasClients(t *testing.T) {
 	const anyAddress, loopback, dockerDNS = "00000000", "0100007F", "0B00007F"
 	for _, c := range []struct {

@@ -105,7 +105,7 @@ func (t texts) add(m protoreflect.Message) {
 			return
 		}
 	case *api.Change:
-		return // its values are those of the specs
+		return // the specs have the same values
 	}
 	for f := range m.Range {
 		switch {

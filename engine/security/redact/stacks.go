@@ -12,7 +12,7 @@ import (
 )
 
 // idFields has the field with the id of a message's subject, which starts with the name of a stack and a slash. Other
-// messages belong to the stack in their field `stack`, or else to that of the message around them.
+// messages belong to the stack in their field `stack`, or else to their parent message's stack.
 var idFields = map[protoreflect.Name]protoreflect.Name{
 	"Backup": "subject", "BackupRun": "subject", "BackupStatus": "subject", "BackupWork": "subject",
 	"Consumer": "service", "Explanation": "service", "Guest": "network", "JobStatus": "id", "LogLine": "task_id",
@@ -106,7 +106,7 @@ func checkVisible(m protoreflect.Message, maySee func(string) error) error {
 	stack := stackOf(m)
 	switch m.Interface().(type) {
 	case *api.Event, *api.GetMetricsResponse:
-		return maySee(stack) // those of the cluster may tell of any stack
+		return maySee(stack) // the cluster's events and metrics may mention any stack
 	}
 	if stack == "" {
 		return nil
